@@ -127,7 +127,7 @@ run_seed() { # kind, seed or arguments
   simulator) when_idle "$built/sim" "${@:2}" ;;
   properties) PROPTEST_RNG_SEED=$2 cargo_test --lib --no-fail-fast -- --quiet ;;
   client) TENURE_SEED=$2 TENURE_SEEDS=$3 cargo_test --test client_room ;;
-  cluster) TENURE_SEED=$2 cargo_test --test cluster -- drain:: grow:: kill:: operators:: plain:: roles:: ;;
+  cluster) TENURE_SEED=$2 cargo_test --test cluster -- drain:: http_faults:: kill:: membership:: operator_mistakes:: roles:: ;;
   *)
     echo "error: .ci/seeds has no kind $1"
     return 1

@@ -10,15 +10,15 @@
 //! 14), less what two clocks may drift apart ([`belief`]). The answer to a retry extends nothing
 //! (rule 15).
 
+use crate::base::ids::{ClusterId, Fence, RequestId, RequestSeq, Seed, Slot, TraceId};
+use crate::base::limits::IDENTIFIER_BYTES_MAX;
+use crate::base::rng::Rng;
+use crate::base::time::HostTime;
+use crate::base::token::{ApiKey, PrivateKey};
 use crate::config::ConfigVersion;
-use crate::ids::{ClusterId, Fence, RequestId, RequestSeq, Seed, Slot, TraceId};
-use crate::limits::IDENTIFIER_BYTES_MAX;
-use crate::machine::command::Acquire;
-use crate::machine::parts::Parts;
 use crate::node::input::{Ask, Proof};
-use crate::rng::Rng;
-use crate::time::HostTime;
-use crate::token::{ApiKey, PrivateKey};
+use crate::protocol::command::Acquire;
+use crate::protocol::lock_set::Parts;
 use crate::wire::client::{ClientConnection, Rejection, ServerMessage};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
@@ -26,28 +26,28 @@ use alloc::vec::Vec;
 use bytes::{Bytes, BytesMut};
 use core::time::Duration;
 
-pub mod belief;
+pub mod lease_validity;
 
 mod answers;
 mod calls;
-mod holds;
+mod held_grants;
+mod in_doubt;
+mod latency_probe;
 mod link;
-mod nearest;
-mod numbers;
+mod nearest_server;
 mod pending;
-mod probe;
+mod request_ids;
 mod session;
-mod unsettled;
 
-use holds::OwnGrant;
+use held_grants::OwnGrant;
+use in_doubt::Unsettled;
 use link::Link;
-use nearest::Nearest;
+use nearest_server::Nearest;
 use pending::{PendingRequest, Purpose};
 use session::Session;
-use unsettled::Unsettled;
 
+pub use latency_probe::Probe;
 pub use link::CONNECT_PATIENCE;
-pub use probe::Probe;
 
 /// The most calls that may wait for their answers. More are refused.
 pub const CALLS_MAX: usize = 2048;

@@ -7,8 +7,8 @@
 //! The superblock contains the first configuration, which takes precedence over the server's file:
 //! the state is computed from it and the log.
 
-use crate::ids::{ChangeId, ClusterId, Epoch, NodeId};
-use crate::limits::MEMBERS_MAX;
+use crate::base::ids::{ChangeId, ClusterId, Epoch, NodeId};
+use crate::base::limits::MEMBERS_MAX;
 use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -16,6 +16,7 @@ use core::fmt;
 use serde::{Deserialize, Serialize};
 
 mod admission;
+pub mod bootstrap;
 mod change;
 mod codec;
 mod membership;

@@ -10,11 +10,11 @@
 //! [`EntryKind::LeaderStart`] is the ballot (epoch, round, server: `u64` each), and that of a
 //! [`EntryKind::Stop`] is the next membership. `entry/tests.rs` holds golden bytes.
 
+use crate::base::hash::hash64;
+use crate::base::ids::{Ballot, Epoch, NodeId, Round, Slot};
+use crate::base::limits::{COMMAND_BYTES_MAX, ENTRY_BYTES_MAX, ENTRY_COMMANDS_MAX};
+use crate::base::time::ClusterTime;
 use crate::config::Membership;
-use crate::hash::hash64;
-use crate::ids::{Ballot, Epoch, NodeId, Round, Slot};
-use crate::limits::{COMMAND_BYTES_MAX, ENTRY_BYTES_MAX, ENTRY_COMMANDS_MAX};
-use crate::time::ClusterTime;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
 

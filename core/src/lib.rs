@@ -47,27 +47,15 @@ extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
-pub mod bootstrap;
-#[cfg(test)]
-mod cases;
+pub mod base;
 pub mod client;
+pub mod collections;
 pub mod config;
 pub mod entry;
-pub mod fair_queue;
-pub mod hash;
-pub mod ids;
-mod level;
-pub mod limits;
 pub mod machine;
 pub mod node;
-mod pairs;
+pub mod protocol;
 pub mod query;
 pub mod replica;
-pub mod rng;
-pub mod sequence_map;
-pub mod time;
-pub mod token;
-pub mod values;
-mod visits;
 pub mod wal;
 pub mod wire;

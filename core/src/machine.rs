@@ -11,8 +11,8 @@
 //! 4. All other commands, in order.
 //!
 //! A session that holds a lock and claims it again would wait for itself, so it is refused
-//! (`machine/deadlock.rs`). It is not if the claim is a retry, if both claims are re-entrant
-//! (`machine/reenter.rs`), or if the session's client has several threads. In the last case the
+//! (`machine/lock/deadlock.rs`). It is not if the claim is a retry, if both claims are re-entrant
+//! (`machine/lock/reenter.rs`), or if the session's client has several threads. In the last case the
 //! claim waits in the queue.
 //!
 //! | files | |
@@ -27,123 +27,62 @@
 //! | `snapshot`, `digest`, `audit` | the state as bytes, as a hash, and its invariants |
 //! | `successor` | what tells a cluster from an earlier one: after a restore, or a second founding |
 
+use crate::base::ids::{Fence, NodeId, Seed, SessionId, Slot, TicketId, Version, ZoneId};
+use crate::base::level::Level;
+use crate::base::limits;
+use crate::base::time::ClusterTime;
+use crate::collections::hash_index::Hasher;
+use crate::collections::table::Ref;
 use crate::config::{Membership, Role, Shared};
 use crate::entry::{Entry, EntryKind, Start};
-use crate::ids::{Fence, NodeId, Seed, SessionId, Slot, TicketId, Version, ZoneId};
-use crate::limits;
-use crate::time::ClusterTime;
+use crate::protocol::answer::{Answer, Event, Refusal};
+use crate::protocol::log_codec::{self, Header};
+use crate::protocol::u64_of;
+use access::recheck::Recheck;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
-use answer::{Answer, Event, Refusal};
-use applied_commands::AppliedCommands;
-use budget::WorkBudget;
-use codec::Header;
-use history::Histories;
-use index::Hasher;
-use left_over::LeftOver;
-use level::{Level, Upgrade};
+use delivery::applied_commands::AppliedCommands;
+use execute::level_upgrade::Upgrade;
+use expiry::budget::WorkBudget;
+use expiry::deferred_work::LeftOver;
 use limit::Reviews;
-use recheck::Recheck;
 use snapshot::Schedule;
-use state::{Grace, Lock, Zone};
+use store::records::{Grace, Lock, Zone};
 use store::{Grants, Items, Locks, Metadata, Queues, Requests, Rules, Sessions, Tickets, Users};
-use table::Ref;
+use view::history::Histories;
 use work_queue::{Searches, Workers};
 
-pub mod answer;
-mod any;
-mod applied_commands;
-mod audit;
-mod budget;
-mod callers;
-pub mod codec;
-pub mod command;
-mod configure;
-mod connections;
-mod contended;
-mod convert;
-mod cost;
-mod deadlock;
-mod dedup;
-mod digest;
-mod dry_run;
-mod ended;
+mod access;
+mod delivery;
+mod execute;
 mod expiry;
-mod force;
-mod history;
-mod hold;
-mod holder_counts;
-pub mod identifier;
-mod index;
-mod indirect;
-pub mod key;
-mod left_over;
-pub mod level;
+mod integrity;
 pub mod limit;
-mod list;
-mod live_holders;
-mod lookup;
-mod loss;
-mod metadata;
-mod min_fence;
-mod named;
-mod older;
-mod operate;
-mod order;
-pub mod parts;
-mod plan;
-mod position;
-mod queue_key;
-mod quota;
-mod read_budget;
-mod recheck;
-mod reenter;
-mod renewal;
-mod revoke;
-mod rights;
-pub(crate) mod schema;
-pub mod selector;
+mod lock;
 mod session;
-mod session_list;
-mod settle;
 pub mod snapshot;
-mod sorted;
-mod state;
-mod store;
-mod successor;
-mod table;
-pub mod tags;
-mod timers;
-mod transfer;
-mod turns;
-mod undelivered;
-mod user;
-mod verdict;
+pub(crate) mod store;
 mod view;
-mod visits;
-mod wait_for;
-mod wait_queue;
 pub mod work_queue;
 
-pub use audit::Violation;
-pub use contended::Contended;
-pub use dry_run::DryRun;
-pub use ended::Ended;
-pub(crate) use history::EventSearch;
-pub use history::{Claim, EventId, EventPage, Transition, What};
-pub(crate) use live_holders::HolderSearches;
-pub(crate) use lookup::Found;
-pub use metadata::CardView;
-pub use older::OlderCount;
-pub use position::PlaceView;
-pub use quota::UserFull;
-pub(crate) use read_budget::ReadBudget;
-pub use session_list::{SessionView, WaitingView};
-pub use successor::{RestoreTimes, WrongClock};
-pub use verdict::Verdict;
+pub use execute::dry_run::DryRun;
+pub use integrity::audit::Violation;
+pub(crate) use lock::lookup::Found;
+pub use lock::metadata::CardView;
+pub use snapshot::from_backup::{RestoreTimes, WrongClock};
 pub(crate) use view::StoredLock;
+pub use view::contended::Contended;
+pub(crate) use view::history::EventSearch;
+pub use view::history::{Claim, EventId, EventPage, Transition, What};
+pub use view::hold_times::Ended;
+pub(crate) use view::live_holders::HolderSearches;
+pub use view::old_token_count::OlderCount;
+pub use view::position::PlaceView;
+pub(crate) use view::read_budget::ReadBudget;
+pub use view::sessions::{SessionView, WaitingView};
+pub use view::verify::Verdict;
+pub use view::wait_for::{BlockedView, BlockerView};
 pub use view::{HolderView, LockView, TicketView, Used, WaiterView};
-pub use wait_for::{BlockedView, BlockerView};
 
 /// The limits of a machine. They must be equal on all servers of a cluster, or their states would
 /// differ.
@@ -319,11 +258,6 @@ const INDEX_BITS: u32 = 12;
 const SLOT_MAX: Slot = Slot::new(u64::MAX >> (INDEX_BITS + 1));
 const _: () = assert!(limits::ENTRY_COMMANDS_MAX <= 1 << INDEX_BITS);
 
-/// A length as a number of 64 bits.
-fn u64_of(len: usize) -> u64 {
-    u64::try_from(len).unwrap_or(u64::MAX)
-}
-
 impl Origin {
     /// The first position in the next slot, which is above all positions used so far.
     const fn after(slot: Slot) -> Self {
@@ -399,12 +333,12 @@ impl Machine {
         &self.shared
     }
 
-    /// Creates a machine with other limits than those of `limits.rs`, for tests.
+    /// Creates a machine with other limits than those of `base/limits.rs`, for tests.
     pub fn with_limits(limits: Limits) -> Self {
         Self::configured(limits, Seed::default())
     }
 
-    /// Like [`Self::seeded`], with other limits than those of `limits.rs`.
+    /// Like [`Self::seeded`], with other limits than those of `base/limits.rs`.
     pub fn configured(limits: Limits, seed: Seed) -> Self {
         let hasher = Hasher::new(seed);
         Self {
@@ -536,7 +470,7 @@ impl Machine {
         events: &mut Vec<Event>,
     ) {
         for (number, command) in (0..).zip(entry.commands()) {
-            let Ok(header) = codec::decode_header_in(entry.bytes(), command) else {
+            let Ok(header) = log_codec::decode_header_in(entry.bytes(), command) else {
                 self.unreadable += 1;
                 self.on_notice(command);
                 continue;

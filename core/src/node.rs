@@ -11,69 +11,56 @@
 //! Outputs that depend on data which is not durable yet wait in `outbox`. All others leave at once.
 
 mod apply;
-mod applying;
-mod attached;
-mod backups;
-mod counted_map;
-mod deadlines;
-mod digests;
-mod disk_reads;
-mod earlier;
 pub mod input;
-mod leaderless;
-mod levels;
+mod level_upgrade;
 mod memory_use;
-mod outbox;
 pub mod output;
 mod pending;
-mod proof;
-mod rates;
-mod readiness;
 mod reads;
 mod request;
 mod rights;
-mod room;
-pub mod snapshots;
-mod stamps;
+pub mod storage;
+mod time_entries;
 mod watches;
-mod work;
+mod work_counter;
 
-pub use proof::{Proofs, Second, Secrets};
+pub use request::proof::{Proofs, Second, Secrets};
 
+use crate::base::ids::{Ballot, Boot, Fence, NodeId, Seed, Slot, Tag, ZoneId};
+use crate::base::level::Level;
+use crate::base::limits;
+use crate::base::time::{ClusterTime, HostTime};
 use crate::config::{Config, Shared};
-use crate::ids::{Ballot, Boot, Fence, NodeId, Seed, Slot, Tag, ZoneId};
-use crate::limits;
-use crate::machine::level::Level;
-use crate::machine::{self, Form, Machine, codec};
+use crate::machine::{self, Form, Machine};
+use crate::protocol::log_codec;
 use crate::replica::message::Message;
 use crate::replica::record::Recovered;
 pub use crate::replica::{Bounds, Load, Window};
 use crate::replica::{Effect, Replica};
-use crate::time::{ClusterTime, HostTime};
 use alloc::string::String;
 use alloc::vec::Vec;
-use applying::Applying;
-use attached::Attached;
-use backups::Backups;
+use apply::budget::Applying;
+use apply::digests::Digests;
 use bytes::Bytes;
-use deadlines::EntryTimes;
-use digests::Digests;
-pub use disk_reads::Budget;
-use disk_reads::DiskReads;
-use earlier::Earlier;
 use input::{Input, Space};
-use leaderless::Led;
-use levels::Levels;
-use outbox::Outbox;
+use level_upgrade::Levels;
 use output::{Failure, Halt, OperatorEvent, Output, Reply};
 use pending::PendingCommands;
-use rates::{Alarms, Rates};
-use readiness::PeerReports;
+use pending::restart_cleanup::Earlier;
+use pending::session_connections::Attached;
 use reads::Reads;
+use request::deadlines::EntryTimes;
+use request::leaderless::Led;
+use request::rate_limiter::{Alarms, Rates};
+use request::readiness::PeerReports;
 use rights::CheckedSessions;
-use snapshots::{Restored, Snapshots};
+use storage::backups::Backups;
+pub use storage::disk_reads::Budget;
+use storage::disk_reads::DiskReads;
+use storage::outbox::Outbox;
+use storage::snapshots::{Restored, Snapshots};
 use watches::Watches;
-use work::Work;
+use work_counter::Work;
 
 /// One server: consensus, locks and sessions together.
 #[derive(Debug)]
@@ -135,7 +122,7 @@ pub struct Limits {
 }
 
 /// Lengths of the queues that a server keeps for its own callers. When one is full, callers get
-/// [`Failure::Busy`]. Commands and waiters have a [reserve](crate::fair_queue::has_room) beyond that.
+/// [`Failure::Busy`]. Commands and waiters have a [reserve](crate::collections::fair_queue::has_room) beyond that.
 #[derive(Clone, Copy, Debug)]
 pub struct Queues {
     /// Requests that wait for the log.
@@ -242,7 +229,7 @@ impl Node {
         now: HostTime,
     ) -> Self {
         let (boot, log_bytes, promised) = (recovered.boot, recovered.bytes, recovered.promised);
-        let start_note = codec::encode_start(origin.fence_floor, Level::LATEST);
+        let start_note = log_codec::encode_start(origin.fence_floor, Level::LATEST);
         let mut snapshots = Snapshots::new(None);
         let mut replica = Replica::boot(config.clone(), recovered, seed, start_note, now);
         let form = Form::of(replica.config().membership(), config.me());
@@ -313,7 +300,7 @@ impl Node {
         node
     }
 
-    /// Replaces the limits of `limits.rs`, before the first step. If the server has a snapshot,
+    /// Replaces the limits of `base/limits.rs`, before the first step. If the server has a snapshot,
     /// that must have been restored with the same limits.
     #[must_use]
     pub fn with_limits(mut self, limits: Limits) -> Self {

@@ -1,34 +1,36 @@
 //! Reads of the lock state.
 
+use crate::base::ids::{Fence, ZoneId};
+use crate::base::time::ClusterTime;
 use crate::config::Reach;
-use crate::ids::{Fence, ZoneId};
-use crate::machine::key::{Key, is_reserved};
-pub use crate::machine::limit::{Group, LimitView};
-pub use crate::machine::selector::{Selector, SelectorError};
-use crate::machine::tags::Tags;
-pub use crate::machine::work_queue::{ChannelOrder, ItemFailure, ItemState, ItemView, QueueView};
+pub use crate::machine::limit::LimitView;
+pub use crate::machine::work_queue::{ItemFailure, ItemState, ItemView, QueueView};
 pub use crate::machine::{
     BlockedView, BlockerView, CardView, Claim, DryRun, EventId, EventPage, HolderView, LockView,
-    PlaceView, SessionView, Transition, Verdict, WaiterView, WaitingView, What,
+    PlaceView, SessionView, Transition, Used, Verdict, WaiterView, WaitingView, What,
 };
 use crate::machine::{Machine, ReadBudget};
-use crate::time::ClusterTime;
+use crate::protocol::key::{Key, is_reserved};
+pub use crate::protocol::limit_group::Group;
+pub use crate::protocol::selector::{Selector, SelectorError};
+use crate::protocol::tags::Tags;
+pub use crate::protocol::worker_request::ChannelOrder;
 use alloc::vec::Vec;
 use bytes::Bytes;
 pub use event_query::{EventQuery, Scope, event_page};
+pub use limits_and_queues::{ItemQuery, LimitQuery, Paging, RowPage, items, limits};
 pub(crate) use lock_list::len_of_lock;
 pub use order::Order;
-pub(crate) use search::{Progress, Reader};
+pub(crate) use reader::{Progress, Reader};
 pub use session_query::{SessionContents, SessionPage, SessionQuery, TicketPage, TicketQuery};
-pub use work::{ItemQuery, LimitQuery, Paging, RowPage, items, limits};
 
 mod event_query;
+mod limits_and_queues;
 mod lock_list;
 mod order;
-mod search;
-mod selection;
+mod page_search;
+mod reader;
 mod session_query;
-mod work;
 
 /// The size of its texts after which a page ends.
 const PAGE_BYTES: usize = 512 * 1024;

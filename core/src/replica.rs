@@ -30,58 +30,52 @@
 
 mod acceptor;
 mod bounds;
-mod candidate;
 mod catchup;
-mod clock;
-mod clocks;
-mod deferred_sync;
-mod durable_slot;
+mod clock_skew;
 mod effect;
 mod election;
 mod epochs;
 pub mod fitness;
-mod leader;
-pub mod leader_transfer;
-mod load;
+mod heartbeats;
+pub mod leader;
 mod log;
+mod memory_use;
 pub mod message;
 pub mod quorum;
-mod reads;
 pub mod record;
-mod rounds;
 mod snapshot_transfer;
 
 pub use bounds::Bounds;
 pub use effect::{Effect, FetchedChunk, Until};
-pub use load::Load;
 pub use log::Window;
+pub use memory_use::Load;
 
+use crate::base::ids::{Ballot, Boot, NodeId, RecordNo, Seed, Slot};
+use crate::base::rng::Rng;
+use crate::base::time::{ClusterTime, HostTime};
+use crate::collections::fair_queue::Lane;
 use crate::config::{Config, Shared};
 use crate::entry::{Entry, Start};
-use crate::fair_queue::Lane;
-use crate::ids::{Ballot, Boot, NodeId, RecordNo, Seed, Slot};
-use crate::rng::Rng;
-use crate::time::{ClusterTime, HostTime};
+use acceptor::deferred_sync::DeferredSync;
+use acceptor::durable_slot::DurableSlot;
 use acceptor::{Accept, Acceptor};
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use bytes::Bytes;
-use candidate::{Polling, Preparing};
 use catchup::CatchUp;
-use deferred_sync::DeferredSync;
-use durable_slot::DurableSlot;
 use election::ElectionState;
+use election::candidate::{Polling, Preparing};
 use epochs::EpochChange;
 use fitness::{DiskPace, Fitness, Space};
+use heartbeats::{Pong, Rounds};
+use leader::read_index::ReadQueue;
+use leader::transfer::LeaderHistory;
 use leader::{LaneAndCost, Leading};
-use leader_transfer::LeaderHistory;
 use log::MemoryLog;
 use message::{Digest, Message, Proposal};
 use quorum::PromisePart;
-use reads::ReadQueue;
 use record::Recovered;
-use rounds::{Pong, Rounds};
 use snapshot_transfer::SnapshotTransfer;
 
 /// What this server knows of a peer.
@@ -464,7 +458,7 @@ impl Replica {
         self.log.last()
     }
 
-    /// Replaces the default bounds of `limits.rs`.
+    /// Replaces the default bounds of `base/limits.rs`.
     pub fn bound(&mut self, window: Window, bounds: Bounds) {
         self.log.bound_window(window);
         self.bounds = bounds;

@@ -27,21 +27,21 @@
 //!
 //! `docs/WAL.md` has the table of verdicts.
 
-use crate::ids::{ClusterId, Incarnation, NodeId, SegmentNo};
+use crate::base::ids::{ClusterId, Incarnation, NodeId, SegmentNo};
 use crc32fast::Hasher;
 
 pub mod backup;
 mod bytes;
 pub mod damage;
-pub mod end;
+pub mod end_marker;
 pub mod index;
-pub mod pace;
 mod record;
 pub mod recovery;
 mod seal;
 mod segment;
 pub mod snapshot;
 pub mod superblock;
+pub mod sync_latency;
 pub mod writer;
 
 /// The unit in which groups are written. Each group begins and ends at a multiple of it.

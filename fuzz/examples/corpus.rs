@@ -8,25 +8,25 @@ use std::fs::{self, File};
 use std::io::{self, Write};
 use std::num::NonZeroU32;
 use std::path::{Path, PathBuf};
-use tenure_core::bootstrap::{BootstrapRecord, Founders};
+use tenure_core::base::ids::{
+    Ballot, Boot, ClusterId, Epoch, Fence, Incarnation, NodeId, RequestId, RequestSeq, Seed,
+    SessionId, Slot, TicketId, ZoneId,
+};
+use tenure_core::base::level::Level;
+use tenure_core::base::rng::Rng;
+use tenure_core::base::time::ClusterTime;
+use tenure_core::config::bootstrap::{BootstrapRecord, Founders};
 use tenure_core::config::{
     Access, Change, Enforcement, KeyHash, Locks, Member, Policy, Quota, Right, Role, Rule, Shared,
     UserQuota, Verb,
 };
 use tenure_core::entry::{Entry, EntryKind};
-use tenure_core::ids::{
-    Ballot, Boot, ClusterId, Epoch, Fence, Incarnation, NodeId, RequestId, RequestSeq, Seed,
-    SessionId, Slot, TicketId, ZoneId,
-};
-use tenure_core::machine::codec;
-use tenure_core::machine::command::{
+use tenure_core::protocol::command::{
     Acquire, Client, Command, CommandId, Life, Mode, Operation, Validity,
 };
-use tenure_core::machine::key::{Key, path_prefix};
-use tenure_core::machine::level::Level;
-use tenure_core::machine::parts::Parts;
-use tenure_core::rng::Rng;
-use tenure_core::time::ClusterTime;
+use tenure_core::protocol::key::{Key, path_prefix};
+use tenure_core::protocol::lock_set::Parts;
+use tenure_core::protocol::log_codec;
 use tenure_core::wal::snapshot::Encoder;
 
 const SESSION: SessionId = SessionId::new(0x55);
@@ -228,7 +228,7 @@ fn command() -> io::Result<()> {
             boot: Boot::new(3),
             seq: 70_000,
         };
-        let bytes = codec::encode(&Command {
+        let bytes = log_codec::encode(&Command {
             validity: Validity::ALWAYS,
             zone: ZoneId::new(0),
             principal: Bytes::from_static(b"ci"),
@@ -239,7 +239,7 @@ fn command() -> io::Result<()> {
         write("command", name, &bytes)?;
         all.push(bytes);
     }
-    let start = codec::encode_start(Fence::new(1 << 40), Level::LATEST);
+    let start = log_codec::encode_start(Fence::new(1 << 40), Level::LATEST);
     let by = Ballot::opening(Epoch::new(1)).above(NodeId::new(2));
     write("command", "start", &start)?;
     let stamp = ClusterTime::from_nanos(1 << 40);

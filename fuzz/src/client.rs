@@ -1,13 +1,13 @@
 //! The native protocol between a client and a server, from both ends.
 
-use crate::draw::Draw;
-use crate::memory;
+use crate::choices::Draw;
+use crate::memory_limit;
 use bytes::BytesMut;
+use tenure_core::base::ids::{ClusterId, NodeId, RequestId, SessionId};
 use tenure_core::config::{Config, Member, Principal};
-use tenure_core::ids::{ClusterId, NodeId, RequestId, SessionId};
-use tenure_core::machine::command::Client;
 use tenure_core::node::input::{Ask, Token};
 use tenure_core::node::output::{Failure, Reply};
+use tenure_core::protocol::command::Client;
 use tenure_core::wire::client::{
     AnswerError, Asked, ClientConnection, Heard, REQUESTS_MAX, ReadPoint, ServerConnection,
     ServerMessage, StreamError,
@@ -112,7 +112,7 @@ pub fn requests(bytes: &[u8]) {
     let stream = draw.rest();
     let config = config();
     let mut edge_whole = server(&config);
-    let whole = memory::within(stream.len(), TIMES, || {
+    let whole = memory_limit::within(stream.len(), TIMES, || {
         understand(&config, &mut edge_whole, &[stream])
     });
     let pieces: Vec<&[u8]> = stream.chunks(piece).collect();
@@ -212,7 +212,7 @@ pub fn answers(bytes: &[u8]) {
     let mut draw = Draw::new(bytes);
     let piece = 1 + draw.below(64);
     let stream = draw.rest();
-    let whole = memory::within(stream.len(), TIMES, || listen(&[stream]));
+    let whole = memory_limit::within(stream.len(), TIMES, || listen(&[stream]));
     let pieces: Vec<&[u8]> = stream.chunks(piece).collect();
     assert_eq!(
         whole,

@@ -1,10 +1,10 @@
 //! What a server reads about its cluster: from its data directory, and from the member that lets it
 //! join.
 
-use crate::memory;
-use tenure_core::bootstrap::BootstrapRecord;
+use crate::memory_limit;
+use tenure_core::base::hash::hash64;
+use tenure_core::config::bootstrap::BootstrapRecord;
 use tenure_core::config::{Membership, Shared};
-use tenure_core::hash::hash64;
 
 /// The memory limit, as a multiple of the input. The worst case is a change in the history, which
 /// may have two bytes.
@@ -12,12 +12,12 @@ const TIMES: u64 = 512;
 
 /// Reads `bytes` as a configuration, as the voters of an epoch, and as the record of a founding.
 pub fn config(bytes: &[u8]) {
-    let shared = memory::within(bytes.len(), TIMES, || Shared::parse(bytes));
+    let shared = memory_limit::within(bytes.len(), TIMES, || Shared::parse(bytes));
     if let Ok(shared) = shared {
         assert_eq!(Shared::parse(&shared.encode()).as_ref(), Ok(&shared));
         voters(&shared.membership());
     }
-    let membership = memory::within(bytes.len(), TIMES, || Membership::parse(bytes));
+    let membership = memory_limit::within(bytes.len(), TIMES, || Membership::parse(bytes));
     if let Ok(membership) = membership {
         voters(&membership);
     }

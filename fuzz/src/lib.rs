@@ -21,11 +21,11 @@
 
 use std::{env, fs, io};
 
+mod choices;
 mod client;
 mod command;
 mod config;
-mod draw;
-mod memory;
+mod memory_limit;
 mod peer;
 #[cfg(test)]
 mod replay;

@@ -1,13 +1,13 @@
 //! Frames between servers.
 
-use crate::memory;
+use crate::memory_limit;
 use bytes::{Bytes, BytesMut};
 use std::collections::BTreeMap;
-use tenure_core::bootstrap::{Bootstrap, BootstrapMessage, BootstrapStep};
+use tenure_core::base::ids::{Boot, ClusterId, Incarnation, NodeId};
+use tenure_core::base::limits::FRAME_BYTES_MAX;
+use tenure_core::config::bootstrap::{Bootstrap, BootstrapMessage, BootstrapStep};
 use tenure_core::config::{Config, ConfigRelation, Member};
 use tenure_core::entry::Entry;
-use tenure_core::ids::{Boot, ClusterId, Incarnation, NodeId};
-use tenure_core::limits::FRAME_BYTES_MAX;
 use tenure_core::replica::message::{Message, Report};
 use tenure_core::wire::peer::{
     Body, Frame, HEADER_BYTES, Hello, PeerHandshake, decode, encode, frame_bytes, parse,
@@ -23,7 +23,7 @@ pub fn peer(bytes: &[u8]) {
     stream(bytes);
     if (HEADER_BYTES..=FRAME_BYTES_MAX).contains(&bytes.len()) {
         let frame = mend(bytes);
-        if let Ok(read) = memory::within(frame.len(), TIMES, || parse(&frame)) {
+        if let Ok(read) = memory_limit::within(frame.len(), TIMES, || parse(&frame)) {
             check(&read, &frame);
         }
     }
@@ -34,7 +34,7 @@ fn stream(bytes: &[u8]) {
     let mut at = 0;
     loop {
         let length = frame_bytes(&buffer);
-        let read = memory::within(buffer.len(), TIMES, || decode(&mut buffer));
+        let read = memory_limit::within(buffer.len(), TIMES, || decode(&mut buffer));
         match read {
             Ok(Some(frame)) => {
                 let end = bytes.len() - buffer.len();

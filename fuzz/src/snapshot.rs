@@ -1,23 +1,23 @@
 //! Snapshots of the lock machine.
 
-use crate::draw::Draw;
-use crate::memory;
+use crate::choices::Draw;
+use crate::memory_limit;
 use bytes::Bytes;
 use std::time::Duration;
-use tenure_core::entry::{Entry, EntryKind};
-use tenure_core::ids::{
+use tenure_core::base::ids::{
     Boot, Fence, NodeId, RequestId, RequestSeq, Seed, SessionId, Slot, SnapshotId, TicketId, ZoneId,
 };
-use tenure_core::machine::answer::{Answer, Event};
-use tenure_core::machine::codec;
-use tenure_core::machine::command::{
-    Acquire, Client, Command, CommandId, Life, Mode, Operation, Validity,
-};
-use tenure_core::machine::key::Key;
-use tenure_core::machine::parts::{Part, Parts};
+use tenure_core::base::time::ClusterTime;
+use tenure_core::entry::{Entry, EntryKind};
 use tenure_core::machine::snapshot::{Restore, RestoreError, Slice, hash_of};
 use tenure_core::machine::{Form, Limits, Machine};
-use tenure_core::time::ClusterTime;
+use tenure_core::protocol::answer::{Answer, Event};
+use tenure_core::protocol::command::{
+    Acquire, Client, Command, CommandId, Life, Mode, Operation, Validity,
+};
+use tenure_core::protocol::key::Key;
+use tenure_core::protocol::lock_set::{Part, Parts};
+use tenure_core::protocol::log_codec;
 
 const STEPS_MAX: usize = 60;
 /// The size of the chunks into which the content is cut.
@@ -128,7 +128,7 @@ fn restored_in(
 ) -> Result<Machine, RestoreError> {
     let restore = Restore::new(id, Limits::default(), Seed::new(3));
     let mut restore = restore.in_form(form);
-    memory::within(bytes.len(), TIMES, || {
+    memory_limit::within(bytes.len(), TIMES, || {
         bytes
             .chunks(piece)
             .try_for_each(|chunk| restore.chunk(chunk))?;
@@ -183,7 +183,7 @@ impl Log {
             },
             operation: self.operation(draw, client),
         };
-        let entry = Entry::new(EntryKind::Batch, stamp, &[codec::encode(&command)]);
+        let entry = Entry::new(EntryKind::Batch, stamp, &[log_codec::encode(&command)]);
         let mut events = Vec::new();
         self.machine
             .apply(self.machine.applied().next(), &entry, &mut events);

@@ -1,7 +1,7 @@
 //! The file of a snapshot: reading accepts exactly what would be written.
 
-use crate::memory;
-use tenure_core::ids::{ClusterId, Slot, SnapshotId};
+use crate::memory_limit;
+use tenure_core::base::ids::{ClusterId, Slot, SnapshotId};
 use tenure_core::wal::snapshot::{
     CHUNK_BYTES_MAX, Encoder, HEADER_BYTES, SnapshotDamage, SnapshotReader,
 };
@@ -22,7 +22,7 @@ pub fn snapshot_file(bytes: &[u8]) {
         hash: number(bytes.len().checked_sub(16)),
     };
     // An empty chunk has 16 bytes. It costs an entry in the list of chunks, and here a vector.
-    let read = memory::within(bytes.len(), 10, || read(id, bytes));
+    let read = memory_limit::within(bytes.len(), 10, || read(id, bytes));
     let Ok(chunks) = read else {
         return;
     };

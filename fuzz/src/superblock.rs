@@ -1,11 +1,13 @@
 //! The four copies of the superblock.
 
-use crate::draw::Draw;
-use crate::memory;
+use crate::choices::Draw;
+use crate::memory_limit;
 use bytes::Bytes;
 use std::time::Duration;
-use tenure_core::hash::hash64;
-use tenure_core::ids::{Ballot, Boot, ClusterId, Epoch, Incarnation, NodeId, Round, SegmentNo};
+use tenure_core::base::hash::hash64;
+use tenure_core::base::ids::{
+    Ballot, Boot, ClusterId, Epoch, Incarnation, NodeId, Round, SegmentNo,
+};
 use tenure_core::wal::superblock::{
     COPIES, COPY_BYTES, COPY_STRIDE, Durable, Pending, Superblock, format, open,
 };
@@ -27,7 +29,7 @@ type File = [Vec<u8>; COPIES];
 
 fn opened(file: &File) -> Result<Pending, tenure_core::wal::superblock::SuperblockError> {
     let copies = [&*file[0], &*file[1], &*file[2], &*file[3]];
-    memory::within(COPIES * COPY_BYTES, 4, || open(copies, Duration::ZERO))
+    memory_limit::within(COPIES * COPY_BYTES, 4, || open(copies, Duration::ZERO))
 }
 
 /// The copy to which a write goes.

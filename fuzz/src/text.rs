@@ -1,23 +1,23 @@
 //! What users write in requests, flags and files: the names of locks, conditions, addresses,
 //! durations and secrets.
 
-use crate::memory;
+use crate::memory_limit;
 use bytes::Bytes;
 use std::fmt::Display;
-use tenure_core::limits::LOCK_PATTERN_BYTES_MAX;
+use tenure_core::base::limits::LOCK_PATTERN_BYTES_MAX;
+use tenure_core::base::token::{PublicKey, SessionText, Signature, TokenText};
+use tenure_core::base::values::{self, Address, Invitation, Span};
 use tenure_core::machine::EventId;
-use tenure_core::machine::key::{Key, Value, locks_named, locks_text};
-use tenure_core::machine::tags::Tags;
+use tenure_core::protocol::key::{Key, Value, locks_named, locks_text};
+use tenure_core::protocol::tags::Tags;
 use tenure_core::query::{Group, Order, Selector};
-use tenure_core::token::{PublicKey, SessionText, Signature, TokenText};
-use tenure_core::values::{self, Address, Invitation, Span};
 
 /// The memory limit, as a multiple of the input. The worst case is a condition with many terms.
 const TIMES: u64 = 64;
 
 /// Reads `bytes` as every kind of text, and as the canonical form of a key.
 pub fn text(bytes: &[u8]) {
-    memory::within(bytes.len(), TIMES, || {
+    memory_limit::within(bytes.len(), TIMES, || {
         if let Ok(key) = Key::parse(Bytes::copy_from_slice(bytes)) {
             named(&key);
         }

@@ -1,15 +1,15 @@
 //! The log after a crash, after damage, and with random bytes.
 
 use self::image::Image;
-use self::log::{Log, Said};
-use crate::draw::Draw;
-use tenure_core::ids::{SegmentNo, Slot};
+use self::model::{Log, Said};
+use crate::choices::Draw;
+use tenure_core::base::ids::{SegmentNo, Slot};
 use tenure_core::wal::ATOM_BYTES;
 use tenure_core::wal::recovery::{Tail, Verdict};
 
-mod forge;
+mod forged_segment;
 mod image;
-mod log;
+mod model;
 
 /// The first byte chooses the test. The next bytes choose what was written before, and the last
 /// ones where the damage is.
@@ -21,7 +21,7 @@ pub fn wal(bytes: &[u8]) {
             0 => power_cut(&mut draw),
             1 => rot(&mut draw),
             2 => anything(&mut draw),
-            3 => forge::strange_segment(&mut draw),
+            3 => forged_segment::strange_segment(&mut draw),
             _ => raw(draw.rest()),
         },
     }

@@ -4,28 +4,28 @@
 //! They trust no server where the world itself has the evidence: what is chosen is computed from
 //! the votes on the disk images, and what the log means from a machine of their own.
 
-pub mod belief;
-pub mod callers;
-pub mod calls;
-pub mod cut_off;
-pub mod deadlines;
+pub mod call_history;
+pub mod dedup;
+pub mod disk_usage;
 pub mod grants;
 pub mod history;
 pub mod items;
-pub mod lateness;
+pub mod leader_placement;
+pub mod leaderless_requests;
+pub mod lease_end;
+pub mod lease_validity;
 pub mod limits;
+pub mod linearizability;
 pub mod locks;
-pub mod once;
-pub mod order;
-pub mod places;
+pub mod not_applied;
 pub mod promises;
+pub mod queue_order;
 pub mod reads;
+pub mod request_deadlines;
 pub mod rights;
 pub mod snapshots;
 pub mod static_grants;
-pub mod usage;
 pub mod votes;
-pub mod wgl;
 
 use crate::Nanos;
 

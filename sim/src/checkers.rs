@@ -1,18 +1,18 @@
 //! All checkers together.
 
 use crate::check::Violations;
-use crate::check::belief::Beliefs;
-use crate::check::calls::Calls;
-use crate::check::cut_off::OpenRequests;
+use crate::check::call_history::Calls;
+use crate::check::disk_usage::Usage;
 use crate::check::history::History;
-use crate::check::places::Places;
+use crate::check::leader_placement::Places;
+use crate::check::leaderless_requests::OpenRequests;
+use crate::check::lease_validity::Beliefs;
 use crate::check::promises::Promises;
-use crate::check::usage::Usage;
 use crate::check::votes::Votes;
-use crate::marks::Marks;
+use crate::run::coverage::Marks;
 use crate::scenario::HostKnobs;
 use crate::server::{genesis, node_id};
-use tenure_core::ids::SnapshotId;
+use tenure_core::base::ids::SnapshotId;
 use tenure_core::machine::Machine;
 
 /// All checkers, and the violations that they found.

@@ -20,25 +20,15 @@
 
 pub mod check;
 pub mod checkers;
-pub mod clock;
-pub mod disk;
-pub mod graph;
-pub mod load;
-pub mod marks;
+pub mod hardware;
 pub mod mutants;
-pub mod net;
-pub mod operator;
 pub mod rand;
-pub mod replay;
-pub mod report;
+pub mod run;
 pub mod scenario;
-pub mod scripts;
+pub mod scripted;
 pub mod search;
 pub mod server;
-pub mod shrink;
-pub mod stage;
-pub mod trace;
-pub mod transcript;
+pub mod workload;
 pub mod world;
 
 /// True time in a simulated world, in nanoseconds since its start. Only checkers and the nemesis

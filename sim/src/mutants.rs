@@ -1,22 +1,22 @@
 //! Measures the simulator: it must find each deliberate bug in `sim/mutants`.
 //!
 //! The patches are applied to a copy of the tree in `target/mutants`, as many as possible in one
-//! build (`mutants/weave`). The result is run with fresh seeds (`mutants/workshop`). A table keeps
+//! build (`mutants/weave`). The result is run with fresh seeds (`mutants/runner`). A table keeps
 //! the results (`mutants/table`). It is written after each mutant, so a run that was stopped
 //! continues where it was.
 
+mod runner;
 mod table;
 mod weave;
-mod workshop;
 
 pub use table::{Verdict, read_table, write_table};
 
-use crate::report::commit;
+use crate::run::report::commit;
+use runner::Workshop;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use tenure_core::hash::hash64;
-use workshop::Workshop;
+use tenure_core::base::hash::hash64;
 
 /// The most CPU seconds of one hunt. CPU time does not depend on the load of the machine.
 const SECONDS: u64 = 120;

@@ -3,9 +3,9 @@
 //! libraries, and a seed must always give the same run.
 
 use crate::Nanos;
-use tenure_core::hash::hash64_after;
-use tenure_core::ids::Seed;
-use tenure_core::rng::Rng;
+use tenure_core::base::hash::hash64_after;
+use tenure_core::base::ids::Seed;
+use tenure_core::base::rng::Rng;
 
 /// Probabilities are parts of a million.
 pub const MILLION: u64 = 1_000_000;

@@ -1,24 +1,25 @@
 //! The plan of a run, which a seed draws: the servers, the faults and their strength, and the load.
 
-mod costs;
 mod elections;
-mod lists;
+pub mod failure_pattern;
+mod limits_and_queues;
 mod members;
+mod processing_time;
+mod schedules;
 mod snapshots;
 mod swarm;
-mod tiny;
+mod tiny_limits;
 mod users;
-mod work;
 
 use crate::Nanos;
-use crate::load::LoadKnobs;
-use crate::net::NetKnobs;
+use crate::hardware::net::NetKnobs;
 use crate::rand::Rand;
+use crate::workload::LoadKnobs;
 use serde::{Deserialize, Serialize};
 
-pub use lists::{PlannedFault, Wishes};
+pub use schedules::{PlannedFault, Wishes};
 pub use snapshots::SnapshotKnobs;
-pub use tiny::TinyLimits;
+pub use tiny_limits::TinyLimits;
 
 /// A millisecond.
 pub const MS: Nanos = 1_000_000;

@@ -10,7 +10,7 @@
 //!
 //! A state is identified by the hash of its `Debug` text. That includes every field, also new ones.
 
-mod laws;
+mod invariants;
 mod messages;
 mod model;
 
@@ -158,11 +158,11 @@ pub fn search(bounds: &Bounds) -> Found {
 fn attempt(world: &World, step: Step) -> Result<World, String> {
     let tried = catch_unwind(AssertUnwindSafe(|| {
         let next = world.after(step)?;
-        laws::check(&next)?;
+        invariants::check(&next)?;
         Ok(next)
     }));
     tried.unwrap_or_else(|_| {
-        let text = crate::report::take_panic().unwrap_or_default();
+        let text = crate::run::report::take_panic().unwrap_or_default();
         Err(format!("assertion: {text}"))
     })
 }

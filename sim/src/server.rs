@@ -2,37 +2,36 @@
 //! host. It takes all inputs that are ready, steps the node, and carries out its outputs.
 
 mod boot;
-mod door;
+mod delays;
+mod handshake;
 mod snapshots;
 mod storage;
-mod waits;
 
 use crate::Nanos;
-use crate::clock::Clock;
-use crate::disk::Disk;
+use crate::hardware::clock::Clock;
+use crate::hardware::disk::Disk;
 use crate::rand::Rand;
 use crate::scenario::HostKnobs;
 use bytes::Bytes;
-use door::{AdmittedPeers, KnownDirectories};
+use handshake::{AdmittedPeers, KnownDirectories};
 use snapshots::{Kept, Snapshots};
 use std::collections::VecDeque;
 use std::rc::Rc;
 use std::time::Duration;
 use storage::Storage;
+use tenure_core::base::ids::{Ballot, Boot, ClusterId, Fence, NodeId, Seed, SnapshotId};
+use tenure_core::base::limits::CHECK_QUORUM;
+use tenure_core::base::time::HostTime;
 use tenure_core::config::{Config, Member, Role, Shared};
-use tenure_core::ids::{Ballot, Boot, ClusterId, Fence, NodeId, Seed, SnapshotId};
-use tenure_core::limits::CHECK_QUORUM;
 use tenure_core::machine::Form;
-use tenure_core::node::Origin;
 use tenure_core::node::input::{Input, Space};
 use tenure_core::node::output::Output;
-use tenure_core::node::{Node, Secrets};
+use tenure_core::node::{Node, Origin, Secrets};
 use tenure_core::replica::record::Recovered;
-use tenure_core::time::HostTime;
-use tenure_core::wal::pace::SlowSyncDetector;
+use tenure_core::wal::sync_latency::SlowSyncDetector;
 
 pub use boot::Opening;
-pub use door::{Lost, first_incarnation};
+pub use handshake::{Lost, first_incarnation};
 pub use storage::{DiskDone, Stored};
 
 /// The id of the simulated cluster.

@@ -3,44 +3,44 @@
 
 mod clients;
 mod codec;
-mod damage;
-mod door;
+mod delayed_requests;
+mod disk_damage;
 mod effects;
 mod event;
-mod graphs;
-mod held;
-mod lines;
+mod failure_patterns;
+mod final_queues;
+mod handshake;
 mod liveness;
 mod members;
 mod nemesis;
+mod observe;
 mod rights;
 mod snapshots;
-mod watch;
 mod zones;
 
 use crate::Nanos;
 use crate::check::Violation;
 use crate::checkers::Checkers;
-use crate::clock::{Clock, DRIFT_PPM_MAX};
-use crate::disk::Fate;
-use crate::load::{Client, Why};
-use crate::marks::{Mark, Marks};
-use crate::net::Net;
+use crate::hardware::clock::{Clock, DRIFT_PPM_MAX};
+use crate::hardware::disk::Fate;
+use crate::hardware::net::Net;
 use crate::rand::Rand;
+use crate::run::coverage::{Mark, Marks};
+use crate::run::trace::{Print, Trace};
+use crate::run::transcript::HEAD;
 use crate::scenario::{MS, Plan, PlannedFault, SECOND, TinyLimits};
 use crate::server::{Life, Lost, Server};
-use crate::trace::{Print, Trace};
-use crate::transcript::HEAD;
+use crate::workload::{Client, Why};
+use delayed_requests::Holds;
 use event::{Event, Queue};
-use graphs::Graphs;
-use held::Holds;
+use failure_patterns::Graphs;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::rc::Rc;
-use tenure_core::ids::{Fence, Slot, Tag};
-use tenure_core::limits::ELECTION_TIMEOUT;
-use tenure_core::machine::key::Key;
+use tenure_core::base::ids::{Fence, Slot, Tag};
+use tenure_core::base::limits::ELECTION_TIMEOUT;
 use tenure_core::node::input::Input;
 use tenure_core::node::output::Output;
+use tenure_core::protocol::key::Key;
 
 /// The most events of one run. More mean an endless loop.
 const EVENTS_MAX: u64 = 20_000_000;
@@ -196,7 +196,7 @@ impl World {
         }
         self.expect_fault();
         if self.plan.graphs {
-            self.plan_graph(SECOND, graphs::Step::Mend);
+            self.plan_graph(SECOND, failure_patterns::Step::Mend);
         }
         if self.plan.users > 0 {
             self.queue.push(0, Event::Rights);
@@ -471,7 +471,7 @@ fn draw_clock(seed: u64, index: usize) -> Clock {
 impl World {
     /// Adds an event at a server to the trace.
     fn trace(&mut self, index: usize, event: &str) {
-        let hash = tenure_core::hash::hash64(event.as_bytes());
+        let hash = tenure_core::base::hash::hash64(event.as_bytes());
         self.trace.add(&[self.now, index as u64, hash]);
         self.trace.event(self.now, &self.servers[index], event);
     }

@@ -18,7 +18,7 @@ mod disk;
 mod faults;
 #[path = "madsim/http.rs"]
 mod http;
-#[path = "madsim/laws.rs"]
-mod laws;
-#[path = "madsim/witness.rs"]
-mod witness;
+#[path = "madsim/invariants.rs"]
+mod invariants;
+#[path = "madsim/recorder.rs"]
+mod recorder;

@@ -1,6 +1,6 @@
 //! The transcripts about Multi-Paxos match the code, and no script violates a property.
 
-use tenure_sim::scripts::{BUGS, PAGES, Page, Verdict, compare};
+use tenure_sim::scripted::scripts::{BUGS, PAGES, Page, Verdict, compare};
 
 fn all() -> impl Iterator<Item = &'static Page> {
     PAGES.iter().chain(BUGS)

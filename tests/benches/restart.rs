@@ -10,17 +10,16 @@
 //! the phases between, and with the processor time of all its threads until then.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::net::SocketAddr;
 use std::ops::RangeInclusive;
 use std::path::Path;
-use std::thread;
 use std::time::{Duration, Instant};
-use tenure_core::ids::{RequestId, Slot};
-use tenure_core::machine::answer::Answer;
-use tenure_core::machine::command::{Client, Life, Mode};
-use tenure_core::machine::key::Key;
+use std::{fs, thread};
+use tenure_core::base::ids::{RequestId, Slot};
 use tenure_core::node::input::{Ask, Proof};
+use tenure_core::protocol::answer::Answer;
+use tenure_core::protocol::command::{Client, Life, Mode};
+use tenure_core::protocol::key::Key;
 use tenure_core::wire::client::ServerMessage;
 use tenure_core::wire::codes;
 use tenure_tests::members::{Members, PATIENCE};

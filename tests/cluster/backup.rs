@@ -1,8 +1,8 @@
 //! Backup, restore and recovery under load. The new cluster has exactly the changes up to the index
 //! that the message names, and no token, session or fence of the old cluster comes again.
 
-use crate::grow::votes;
 use crate::kill::same_digests;
+use crate::membership::votes;
 use serde_json::Value;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -297,7 +297,9 @@ fn the_leader_and_a_quorum_only_server_have_the_last_answered_change() {
     let leader = old.leader(PATIENCE);
     let (survivor, other) = (1 + leader % 3, 1 + (leader + 1) % 3);
     old.operate(&["promote", &survivor.to_string(), "--quorum-only"], &[]);
-    wait_until("it only votes", || !crate::grow::is_reached(&old, survivor));
+    wait_until("it only votes", || {
+        !crate::membership::is_reached(&old, survivor)
+    });
     // So the survivor is part of every majority.
     old.kill(other);
     let leader = old.leader(PATIENCE);

@@ -2,7 +2,7 @@
 
 use crate::faults::{progress, say};
 use crate::kill::{same_digests, seed, servers};
-use crate::load;
+use crate::workload;
 use rustix::process::Signal;
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpStream;
@@ -48,7 +48,7 @@ fn a_leader_is_drained_taken_down_and_brought_back_under_load() {
     );
     let mut members = Members::new(3);
     members.start_all();
-    let (load, clients) = load::begin(servers(&members, 3), seed, CLIENTS);
+    let (load, clients) = workload::begin(servers(&members, 3), seed, CLIENTS);
     progress(&load, "at first");
     let leader = members.leader(PATIENCE);
     let id = leader.to_string();

@@ -1,11 +1,11 @@
 //! Locks that were acknowledged before all servers are killed, and that must still exist
 //! afterwards.
 
-use crate::seats::{Again, Claim, Ended, Grant, HttpSeat, NativeSeat, Servers, Wanted};
+use crate::clients::{Again, Claim, Ended, Grant, HttpSeat, NativeSeat, Servers, Wanted};
 use std::sync::Arc;
 use std::time::Duration;
-use tenure_core::ids::{Fence, SessionId};
-use tenure_core::machine::command::{Life, Mode};
+use tenure_core::base::ids::{Fence, SessionId};
+use tenure_core::protocol::command::{Life, Mode};
 
 const LOCKS: u64 = 16;
 const WAIT: Duration = Duration::from_secs(3600);

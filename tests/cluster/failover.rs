@@ -3,9 +3,9 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
-use tenure_core::ids::RequestId;
-use tenure_core::machine::answer::Answer;
-use tenure_core::machine::command::{Client, Life, Mode};
+use tenure_core::base::ids::RequestId;
+use tenure_core::protocol::answer::Answer;
+use tenure_core::protocol::command::{Client, Life, Mode};
 use tenure_core::wire::client::ServerMessage;
 use tenure_tests::members::{Members, PATIENCE};
 use tenure_tests::native::{Native, acquire};

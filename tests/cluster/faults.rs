@@ -1,10 +1,10 @@
 //! Faults of the servers, and the progress of the clients between them.
 
 use crate::failover::{Probe, was_quick};
-use crate::load::Load;
+use crate::workload::Load;
 use rustix::process::Signal;
 use std::time::{Duration, Instant};
-use tenure_core::ids::Slot;
+use tenure_core::base::ids::Slot;
 use tenure_tests::members::{Members, PATIENCE};
 
 /// How many grants must follow a fault before the next one.

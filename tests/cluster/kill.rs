@@ -1,9 +1,8 @@
 //! Two hundred clients, while servers are killed and stopped.
 
+use crate::clients::Servers;
 use crate::durable::Kept;
-use crate::faults;
-use crate::load;
-use crate::seats::Servers;
+use crate::{faults, workload};
 use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -27,7 +26,7 @@ fn no_promise_is_broken_by_killing_and_stopping_servers() {
     members.start_all();
     let servers = servers(&members, 3);
     let mut kept = Kept::prepare(&servers, seed);
-    let (load, clients) = load::begin(servers, seed, CLIENTS);
+    let (load, clients) = workload::begin(servers, seed, CLIENTS);
 
     faults::in_turn(&mut members, &load);
     for _ in 0..2 {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
-use tenure_core::machine::command::Mode;
+use tenure_core::protocol::command::Mode;
 
 /// A grant, as its holder saw it.
 #[derive(Clone, Debug)]
@@ -179,7 +179,7 @@ fn judge(held: &[Held]) -> impl Iterator<Item = String> + '_ {
 mod tests {
     use super::{Entered, Held, Oracle};
     use std::time::{Duration, Instant};
-    use tenure_core::machine::command::Mode;
+    use tenure_core::protocol::command::Mode;
 
     struct Story {
         zero: Instant,

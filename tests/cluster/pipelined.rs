@@ -1,10 +1,10 @@
 //! A client that sends many queries before it reads their answers.
 
 use std::time::Instant;
-use tenure_core::ids::RequestId;
-use tenure_core::machine::command::{Client, Write};
-use tenure_core::machine::key::Key;
+use tenure_core::base::ids::RequestId;
 use tenure_core::node::input::{Ask, Query};
+use tenure_core::protocol::command::{Client, Write};
+use tenure_core::protocol::key::Key;
 use tenure_core::query::Listing;
 use tenure_core::wire::client::ServerMessage;
 use tenure_tests::members::{Members, PATIENCE};

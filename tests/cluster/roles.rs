@@ -2,9 +2,9 @@
 //! an operator.
 
 use crate::faults::{progress, say};
-use crate::grow::{CHANGE_PATIENCE, is_reached, join, listed};
 use crate::kill::{same_digests, seed, servers};
-use crate::load::{self, Load};
+use crate::membership::{CHANGE_PATIENCE, is_reached, join, listed};
+use crate::workload::{self, Load};
 use std::time::{Duration, Instant};
 use tenure_tests::http::Http;
 use tenure_tests::members::{Members, PATIENCE};
@@ -18,7 +18,7 @@ fn a_server_votes_only_and_keeps_the_locks_again() {
         "again with: TENURE_SEED={seed} cargo test -p tenure-cli --all-features --test cluster votes"
     );
     let mut members = Members::found(3);
-    let (load, clients) = load::begin(servers(&members, 3), seed, CLIENTS);
+    let (load, clients) = workload::begin(servers(&members, 3), seed, CLIENTS);
     join(&mut members, &load, 2);
     join(&mut members, &load, 3);
     for _ in 0..2 {

@@ -2,11 +2,10 @@
 
 use rustix::process::Signal;
 use std::collections::BTreeSet;
-use std::fs;
 use std::path::PathBuf;
-use std::thread;
 use std::time::{Duration, Instant};
-use tenure_core::ids::NodeId;
+use std::{fs, thread};
+use tenure_core::base::ids::NodeId;
 use tenure_tests::http::Http;
 use tenure_tests::members::{Members, PATIENCE, wait_until};
 

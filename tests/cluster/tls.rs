@@ -1,6 +1,6 @@
 //! Development servers with TLS on loopback, for the tests of users and keys.
 
-use crate::dev::free_ports;
+use crate::dev_cluster::free_ports;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use tenure_client::Options;

@@ -14,7 +14,7 @@ use tenure_tests::binary::tenure;
 use tenure_tests::files::{Access, Files, Refused};
 use tenure_tests::members::{PATIENCE, wait_until};
 
-mod strangers;
+mod unauthenticated;
 
 impl Cluster {
     /// Runs a command as an operator, which must succeed. Returns its output.

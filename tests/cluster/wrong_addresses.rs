@@ -2,8 +2,8 @@
 //! starts, and `tenure member set` mends them.
 
 use serde_json::Value;
+use tenure_core::base::ids::{ClusterId, NodeId};
 use tenure_core::config::{Config, Member};
-use tenure_core::ids::{ClusterId, NodeId};
 use tenure_server::{ClusterSource, Server, Settings};
 use tenure_tests::members::Members;
 

@@ -2,8 +2,8 @@
 
 use std::process::{Command, ExitStatus};
 use std::time::Duration;
-use tenure_core::ids::RequestId;
-use tenure_core::machine::command::{Client, Life, Mode};
+use tenure_core::base::ids::RequestId;
+use tenure_core::protocol::command::{Client, Life, Mode};
 use tenure_core::wire::client::ServerMessage;
 use tenure_core::wire::codes::Code;
 use tenure_tests::members::{Members, PATIENCE, State};

@@ -1,10 +1,10 @@
 //! Invalid input and a faulty environment lead to a clear message, and change no state.
 
-mod bytes;
 mod common;
-mod data;
-mod disk;
+mod data_directory;
+mod diverged_history;
+mod full_disk;
+mod invalid_bytes;
+mod invalid_requests;
 mod join;
-mod past;
 mod start;
-mod words;

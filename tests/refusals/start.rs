@@ -4,7 +4,7 @@ use crate::common::{Service, says};
 use std::fs;
 use std::net::TcpListener;
 use std::time::{Duration, Instant};
-use tenure_core::ids::{NodeId, Slot};
+use tenure_core::base::ids::{NodeId, Slot};
 use tenure_tests::loopback::own_address;
 use tenure_tests::members::{Members, PATIENCE, State};
 

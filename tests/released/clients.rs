@@ -1,8 +1,8 @@
 //! Clients of a release continue with this version: they retry, renew, resume their sessions, and
 //! are served in order.
 
-use crate::same::assert_says;
-use crate::store::{Server, Store};
+use crate::compare::assert_says;
+use crate::fixtures::{Server, Store};
 use serde_json::{Value, json};
 use tenure_tests::http::Response;
 

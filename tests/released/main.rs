@@ -4,17 +4,17 @@
 mod api;
 mod clients;
 mod commands;
+mod compare;
+mod enable_tls;
+mod feature_level;
+mod fixtures;
 mod frames;
 mod matched;
 #[expect(deprecated, reason = "a program of a release uses the old names")]
 mod program;
 mod program_with_queues;
 mod rollback;
-mod rolling;
-mod same;
-mod secured;
+mod rolling_upgrade;
 mod service;
-mod store;
-mod stored;
+mod stored_data;
 mod stored_secure;
-mod unready;

@@ -1,7 +1,7 @@
 //! A released program can come back until the level rises. After that it serves nothing, whichever
 //! way it comes: on upgraded data, as a peer, or by a join.
 
-use crate::rolling::{await_latest_level, fence, ready, start};
+use crate::rolling_upgrade::{await_latest_level, fence, ready, start};
 use rustix::process::Signal;
 use std::fs;
 use std::process::Command;

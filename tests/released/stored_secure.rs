@@ -1,8 +1,8 @@
 //! The secure cluster of a release opens, and its backup is restored: users, API keys, the
 //! authority, limits and items are there, for clients of this version and of the release.
 
-use crate::same::assert_says;
-use crate::store::Store;
+use crate::compare::assert_says;
+use crate::fixtures::Store;
 use serde_json::Value;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};

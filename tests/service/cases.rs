@@ -1,6 +1,6 @@
 //! The cases that every implementation must pass.
 
-use crate::worlds::World;
+use crate::backends::World;
 use std::future::{Future, poll_fn};
 use std::pin::pin;
 use std::task::Poll;

@@ -1,11 +1,11 @@
 //! One test suite for the three implementations of `LockService`. All must behave alike.
 
+mod backends;
 mod cases;
-mod filing;
-mod seeds;
-mod worlds;
+mod file_server;
+mod use_cases;
 
-use worlds::{Cluster, Simulated};
+use backends::{Cluster, Simulated};
 
 /// Makes a test of each case for each implementation.
 macro_rules! conformance {
@@ -50,12 +50,12 @@ conformance! {
     cases::a_third_party_verifies,
     cases::pairs_are_locked_like_paths,
     cases::what_is_out_of_bounds_is_no_request,
-    filing::a_file_opens_with_a_valid_lock_only,
-    filing::a_later_client_learns_the_holder_and_its_queue_position,
-    filing::a_late_writer_is_refused_by_its_older_fence,
-    seeds::rule_checks_take_all_their_pairs,
-    seeds::an_object_is_released_by_its_token_only,
-    seeds::a_static_lock_stays_while_its_holder_is_disconnected,
-    seeds::only_the_client_with_its_key_releases_a_lock,
-    seeds::four_operations_are_enough,
+    file_server::a_file_opens_with_a_valid_lock_only,
+    file_server::a_later_client_learns_the_holder_and_its_queue_position,
+    file_server::a_late_writer_is_refused_by_its_older_fence,
+    use_cases::rule_checks_take_all_their_pairs,
+    use_cases::an_object_is_released_by_its_token_only,
+    use_cases::a_static_lock_stays_while_its_holder_is_disconnected,
+    use_cases::only_the_client_with_its_key_releases_a_lock,
+    use_cases::four_operations_are_enough,
 }

@@ -1,10 +1,9 @@
 //! A TCP load balancer: one address for several servers.
 
-use std::io;
 use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::thread;
+use std::{io, thread};
 
 /// Passes each connection to the next of its servers in turn, without health checks. If that server
 /// is dead, the client's connection is closed. The balancer ends when dropped.

@@ -13,9 +13,9 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::time::{Duration, Instant};
-use tenure_core::ids::{NodeId, RequestId, Slot};
-use tenure_core::machine::command::Client;
+use tenure_core::base::ids::{NodeId, RequestId, Slot};
 use tenure_core::node::input::Ask;
+use tenure_core::protocol::command::Client;
 use tenure_core::wire::client::ServerMessage;
 
 /// How long a server may take to answer. This is much longer than needed, since the machines that

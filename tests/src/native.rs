@@ -4,12 +4,12 @@ use bytes::{Bytes, BytesMut};
 use std::io::{self, ErrorKind, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
-use tenure_core::ids::{ClusterId, NodeId, RequestId};
-use tenure_core::machine::answer::Answer;
-use tenure_core::machine::command::{Acquire, Client, Life, Mode};
-use tenure_core::machine::key::Key;
-use tenure_core::machine::parts::Parts;
+use tenure_core::base::ids::{ClusterId, NodeId, RequestId};
 use tenure_core::node::input::Ask;
+use tenure_core::protocol::answer::Answer;
+use tenure_core::protocol::command::{Acquire, Client, Life, Mode};
+use tenure_core::protocol::key::Key;
+use tenure_core::protocol::lock_set::Parts;
 use tenure_core::wire::client::{ClientConnection, Heard, ServerMessage};
 
 /// A connection.

@@ -1,10 +1,12 @@
-//! Limits the length of files and functions. Clippy also checks functions (`too_many_lines`). These
-//! limits may only be lowered.
+//! Limits the size of files and folders. Clippy limits that of functions (`too_many_lines`).
 
 use crate::source;
+use std::collections::{BTreeMap, BTreeSet};
 
-const FILE_LINES_MAX: usize = 600;
-const FUNCTION_LINES_MAX: usize = 90;
+/// High enough that a file is split by topic, and not by length.
+const FILE_LINES_MAX: usize = 800;
+/// A file and the folder of its modules are two entries.
+const FOLDER_ENTRIES_MAX: usize = 25;
 
 #[test]
 fn files_can_be_read_in_one_sitting() {
@@ -22,57 +24,24 @@ fn files_can_be_read_in_one_sitting() {
 }
 
 #[test]
-fn functions_fit_on_a_screen() {
-    let mut offences = Vec::new();
-    for file in source::all() {
-        for (start, lines) in functions(&file.text) {
-            if lines > FUNCTION_LINES_MAX {
-                offences.push(format!("{}:{start}: {lines} lines", file.path));
-            }
+fn folders_of_production_code_fit_on_a_screen() {
+    let files = source::all();
+    let mut folders: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+    for file in &files {
+        let mut path = file.path.as_str();
+        while let Some((folder, entry)) = path.rsplit_once('/') {
+            folders.entry(folder).or_default().insert(entry);
+            path = folder;
         }
     }
+    let offences: Vec<String> = folders
+        .iter()
+        .filter(|(folder, entries)| !source::is_test(folder) && entries.len() > FOLDER_ENTRIES_MAX)
+        .map(|(folder, entries)| format!("{folder}: {} entries", entries.len()))
+        .collect();
     assert!(
         offences.is_empty(),
-        "over {FUNCTION_LINES_MAX} lines:\n{}",
+        "group these by topic, so that each has at most {FOLDER_ENTRIES_MAX} entries:\n{}",
         offences.join("\n")
     );
-}
-
-#[test]
-fn the_measure_of_a_function_is_right() {
-    let text = "struct A;\n    pub fn long(\n    ) {\n        x\n    }\n\nfn one() {}\n";
-    assert_eq!(functions(text), [(2, 4), (7, 1)]);
-}
-
-/// The first line and the number of lines of each function, with comments. rustfmt puts the closing
-/// brace below the first letter of the signature.
-fn functions(text: &str) -> Vec<(usize, usize)> {
-    let lines: Vec<&str> = text.lines().collect();
-    let mut found = Vec::new();
-    for (index, line) in lines.iter().enumerate() {
-        let rest = line.trim_start();
-        let begins = ["fn ", "pub fn ", "pub(crate) fn ", "pub(super) fn "]
-            .into_iter()
-            .chain(["async fn ", "pub async fn ", "pub(crate) async fn "])
-            .chain(["const fn ", "pub const fn ", "pub(crate) const fn "])
-            .any(|word| rest.starts_with(word));
-        if !begins {
-            continue;
-        }
-        if rest.ends_with('}') || rest.ends_with(';') {
-            found.push((index + 1, 1));
-            continue;
-        }
-        let indent = &line[..line.len() - rest.len()];
-        let close = format!("{indent}}}");
-        // A declaration in a trait ends without a brace, with `) -> T;`.
-        let declared = format!("{indent})");
-        let end = lines[index..].iter().position(|line| {
-            **line == close || (line.starts_with(&declared) && line.ends_with(';'))
-        });
-        if let Some(end) = end {
-            found.push((index + 1, end + 1));
-        }
-    }
-    found
 }

@@ -80,6 +80,12 @@ pub(crate) fn manifests() -> Vec<(String, toml::Table)> {
     found
 }
 
+/// Whether this file or folder belongs to tests.
+pub(crate) fn is_test(path: &str) -> bool {
+    let mut names = path.trim_end_matches(".rs").split('/');
+    names.any(|name| name == "tests" || name.ends_with("_tests"))
+}
+
 /// The line without its comment. This is enough, since no string here contains two slashes before
 /// code.
 pub(crate) fn code(line: &str) -> &str {

@@ -3,7 +3,7 @@
 use crate::source;
 
 /// The file that may use `unsafe`. It maps segments of the log.
-const ALLOWED: &str = "adapters/disk/src/mapping.rs";
+const ALLOWED: &str = "adapters/disk/src/mmap.rs";
 
 #[test]
 fn unsafe_is_only_where_the_log_is_mapped() {

@@ -1,36 +1,32 @@
 //! The options of the commands of `tenure`.
 
-use crate::access;
-use crate::exit::Exit;
-use clap::{Args, Subcommand, ValueEnum};
+use crate::output::print::Output;
+use clap::{Args, Subcommand};
+use parsers::{grace, wait, zone};
 use std::ffi::{OsStr, OsString};
 use std::path::PathBuf;
 use std::time::Duration;
 use tenure_client::{Key, Order, Selector, Tags};
-use tenure_core::limits::TTL_MS_MAX;
-use words::{grace, wait, zone};
+use tenure_core::base::limits::TTL_MS_MAX;
 
 pub(crate) use claim::{ADVANCED, ClaimArgs, GrantProofArgs, Share};
 #[cfg(test)]
-pub(crate) use hint::tips;
-pub(crate) use hint::{hinted, warn_of_verb_as_name};
-pub(crate) use leading::arguments;
-#[cfg(test)]
-pub(crate) use leading::command_first;
-pub(crate) use pairs::{group, pairs, selector, short_name, sort_order, tags};
-pub(crate) use serve::Serve;
-pub(crate) use words::{
+pub(crate) use error_hints::tips;
+pub(crate) use error_hints::{hinted, warn_of_verb_as_name};
+pub(crate) use list_parsers::{group, pairs, selector, short_name, sort_order, tags};
+pub(crate) use parsers::{
     duration, endpoint, http, name, number, part, path, prefix, session, token, ttl,
 };
+pub(crate) use serve::Serve;
 pub(crate) use work::WorkArgs;
 
 mod claim;
-mod hint;
-mod leading;
-mod notify;
-mod pairs;
+mod error_hints;
+pub(crate) mod holder_name;
+mod list_parsers;
+mod parsers;
 mod serve;
-mod words;
+mod webhook;
 mod work;
 
 /// The native endpoints of the servers that `tenure serve --dev` starts.
@@ -48,10 +44,10 @@ pub(crate) struct Service {
         value_delimiter = ',',
         value_parser = endpoint
     )]
-    endpoints: Vec<String>,
+    pub(crate) endpoints: Vec<String>,
     /// Connect as an operator with all permissions. PATH is the data directory or the configuration file of a server. [env: TENURE_ROOT]
     #[arg(long, value_name = "PATH")]
-    root: Option<PathBuf>,
+    pub(crate) root: Option<PathBuf>,
     /// Zone (namespace) of the locks. Default: `default`.
     #[arg(
         long,
@@ -82,16 +78,6 @@ pub(crate) fn root(flag: Option<PathBuf>) -> Option<PathBuf> {
 }
 
 impl Service {
-    /// Chooses the identity of this process, as which it connects to the servers.
-    pub(crate) fn begin(&self) -> Result<(), Exit> {
-        access::begin(root(self.root.clone()).as_deref(), &self.endpoints)
-    }
-
-    /// The native endpoints of the servers: those that the user gave, or else known ones.
-    pub(crate) fn endpoints(&self) -> Vec<String> {
-        access::endpoints(&self.endpoints)
-    }
-
     /// How long to look for a server that answers.
     pub(crate) fn patience(&self) -> Duration {
         self.patience.unwrap_or(Duration::from_secs(10))
@@ -394,13 +380,6 @@ pub(crate) struct ViewArgs {
     /// Print a table, or one JSON value per line.
     #[arg(short, long, value_enum, ignore_case = true, default_value_t = Output::Table)]
     pub(crate) output: Output,
-}
-
-/// How to print.
-#[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
-pub(crate) enum Output {
-    Table,
-    Json,
 }
 
 /// The lifetime of a lock.

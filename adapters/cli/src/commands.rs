@@ -5,16 +5,32 @@ use crate::args::{
     AcquireArgs, ConfigCommand, Explain, LockArgs, Ls, MemberCommand, ReleaseArgs, Serve, Show,
     ViewArgs, WorkArgs, ZoneSet,
 };
-use crate::exit::Exit;
-use crate::{
-    bench, change, config, doctor, force, history, items, limit, lists, lock, lock_commands, login,
-    manual, member, push, serve, snapshot, token_key, top, user, verify, write,
-};
+use crate::commands::admin::{config, doctor, member, snapshot, token_key, top, user};
+use crate::output::exit::Exit;
 use clap::{Parser, Subcommand};
 use std::io::IsTerminal as _;
 use std::process::ExitCode;
 use std::sync::LazyLock;
-use tenure_core::machine::level::Level;
+use tenure_core::base::level::Level;
+
+pub(crate) mod acquire;
+pub(crate) mod admin;
+pub(crate) mod bench;
+pub(crate) mod force;
+pub(crate) mod history;
+pub(crate) mod items;
+pub(crate) mod limit;
+pub(crate) mod lock;
+pub(crate) mod login;
+pub(crate) mod man;
+pub(crate) mod paged_list;
+pub(crate) mod parser;
+pub(crate) mod push;
+pub(crate) mod renew;
+pub(crate) mod serve;
+pub(crate) mod sessions;
+pub(crate) mod verify;
+pub(crate) mod write;
 
 /// The version, and the highest level that this program knows.
 static VERSION: LazyLock<String> = LazyLock::new(|| {
@@ -50,11 +66,11 @@ Example:  T=$(tenure acquire deploy); …; tenure release deploy --token \"$T\""
     /// Release a lock.
     Release(ReleaseArgs),
     /// Renew a lock, or change its mode while it is held.
-    Renew(change::RenewArgs),
+    Renew(renew::RenewArgs),
     /// Change the number of permits of a lock while it is in use.
-    Resize(change::ResizeArgs),
+    Resize(renew::ResizeArgs),
     /// Remove a waiting client from the queue of a lock.
-    Cancel(change::CancelArgs),
+    Cancel(renew::CancelArgs),
     /// Revoke a lock, and give its holder time to finish.
     Revoke(force::RevokeArgs),
     /// Take a lock from its holder at once.
@@ -92,9 +108,9 @@ If the lock has a ttl, `tenure revoke` is safer.")]
     /// List work queues or their items; retry or drop items.
     Items(items::ItemsArgs),
     /// List client sessions and their locks.
-    Sessions(lists::Sessions),
+    Sessions(sessions::Sessions),
     /// List waiting clients (for work queues, see `items`).
-    Queue(lists::QueueArgs),
+    Queue(sessions::QueueArgs),
     /// Show past events of locks: grants, waits and releases.
     History(history::HistoryArgs),
     /// Print events of locks as they happen.
@@ -130,9 +146,9 @@ Examples:
     /// Create or rotate the secret key that the servers share.
     TokenKey(token_key::TokenKeyArgs),
     /// Print a completion script for a shell.
-    Completion(manual::Completion),
+    Completion(man::Completion),
     /// Write the manual pages.
-    Man(manual::Man),
+    Man(man::Man),
 }
 
 impl CliCommand {
@@ -156,19 +172,19 @@ pub(crate) fn run(command: CliCommand) -> Result<ExitCode, Exit> {
         CliCommand::Limit(words) => wait(limit::limit(&words))?,
         CliCommand::Push(words) => wait(push::push(&words))?,
         CliCommand::Items(words) => wait(items::items(&words))?,
-        CliCommand::Acquire(words) => wait(lock_commands::acquire(&words))?,
-        CliCommand::Explain(words) => wait(lock_commands::explain(&words))?,
-        CliCommand::Release(words) => wait(lock_commands::release(&words))?,
-        CliCommand::Renew(words) => wait(change::renew(&words))?,
-        CliCommand::Resize(words) => wait(change::resize(&words))?,
-        CliCommand::Cancel(words) => wait(change::cancel(&words))?,
+        CliCommand::Acquire(words) => wait(acquire::acquire(&words))?,
+        CliCommand::Explain(words) => wait(acquire::explain(&words))?,
+        CliCommand::Release(words) => wait(acquire::release(&words))?,
+        CliCommand::Renew(words) => wait(renew::renew(&words))?,
+        CliCommand::Resize(words) => wait(renew::resize(&words))?,
+        CliCommand::Cancel(words) => wait(renew::cancel(&words))?,
         CliCommand::Revoke(words) => wait(force::revoke(&words))?,
         CliCommand::ForceUnlock(words) => wait(force::take(&words, None))?,
         CliCommand::Kill(words) => wait(force::kill(&words))?,
-        CliCommand::Sessions(words) => wait(lists::sessions(&words))?,
-        CliCommand::Queue(words) => wait(lists::queue(&words))?,
-        CliCommand::Show(words) => wait(lock_commands::show(&words))?,
-        CliCommand::Ls(words) => wait(lock_commands::ls(&words))?,
+        CliCommand::Sessions(words) => wait(sessions::sessions(&words))?,
+        CliCommand::Queue(words) => wait(sessions::queue(&words))?,
+        CliCommand::Show(words) => wait(acquire::show(&words))?,
+        CliCommand::Ls(words) => wait(acquire::ls(&words))?,
         CliCommand::Write(words) => wait(write::write(&words))?,
         CliCommand::Gate(words) => wait(verify::gate(&words))?,
         CliCommand::Verify(words) => wait(verify::verify(&words))?,
@@ -177,8 +193,8 @@ pub(crate) fn run(command: CliCommand) -> Result<ExitCode, Exit> {
         CliCommand::Watch(words) => wait(history::watch(&words))?,
         CliCommand::Top(words) => wait(top::top(&words))?,
         CliCommand::Doctor(words) => wait(doctor::doctor(&words))?,
-        CliCommand::Completion(words) => manual::completion(&words)?,
-        CliCommand::Man(words) => manual::man(&words)?,
+        CliCommand::Completion(words) => man::completion(&words)?,
+        CliCommand::Man(words) => man::man(&words)?,
         CliCommand::Config(words) => wait(config::config(&words))?,
         CliCommand::Member(words) => wait(member::member(&words))?,
         CliCommand::Login(words) => wait(login::login(&words))?,
@@ -199,7 +215,8 @@ fn wait<T>(command: impl Future<Output = Result<T, Exit>>) -> Result<T, Exit> {
 #[cfg(test)]
 mod tests {
     use super::Cli;
-    use crate::{args, help};
+    use crate::args;
+    use crate::commands::parser;
     use clap::{CommandFactory as _, Parser as _};
 
     #[test]
@@ -222,7 +239,7 @@ mod tests {
         let quoted = text.split("`tenure ").skip(1);
         let lines: Vec<&str> = quoted.filter_map(|rest| rest.split('`').next()).collect();
         assert!(lines.len() > 50);
-        let mut parser = help::parser();
+        let mut parser = parser::parser();
         parser.build();
         for line in lines {
             let mut command = parser.clone();

@@ -4,75 +4,39 @@
 /// and the program continues, where the macro of the same name in `std` would panic.
 macro_rules! eprintln {
     ($($text:tt)*) => {
-        $crate::log::notice(format_args!($($text)*))
+        $crate::output::log::notice(format_args!($($text)*))
     };
 }
 
-mod access;
-mod advice;
 mod args;
-mod bench;
-mod change;
-mod cluster;
 mod commands;
-mod config;
-mod doctor;
-mod ended;
-mod escape;
-mod exit;
-mod first_process;
-mod force;
-mod help;
-mod history;
-mod holder;
-mod items;
-mod limit;
-mod lists;
-mod lock;
-mod lock_commands;
-mod log;
-mod login;
-mod manual;
-mod member;
-mod pages;
-mod print;
-mod push;
-mod reach;
-mod serve;
-mod server_signals;
-mod several;
-mod shown;
-mod snapshot;
-mod table;
-mod token_key;
-mod top;
-mod user;
-mod verify;
-mod web;
-mod write;
+mod connect;
+mod output;
+mod signals;
 
 use clap::{ArgMatches, CommandFactory as _, FromArgMatches as _};
 use commands::{Cli, CliCommand, run};
-use exit::{Code, Exit};
+use output::exit::{Code, Exit};
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    if let Some(ended) = lock::run_helper(std::env::args_os().skip(1)) {
+    if let Some(ended) = commands::lock::run_helper(std::env::args_os().skip(1)) {
         return ended.map_or_else(|exit| end(&exit), ExitCode::from);
     }
-    let typed = args::arguments();
-    if let Some(words) = lock::parse_args(typed.iter().cloned()) {
+    let typed = commands::parser::leading_options::arguments();
+    if let Some(words) = commands::lock::parse_args(typed.iter().cloned()) {
         let service = words.run.service.clone();
         let done = service.begin().and_then(|()| {
-            advice::remember(&typed);
+            output::suggested_commands::remember(&typed, Cli::command);
             run(CliCommand::Lock(words))
         });
         return ended(done, Some(service.endpoints()));
     }
     let program = std::iter::once(OsString::from("tenure"));
-    let words = help::parser().try_get_matches_from(program.chain(typed.iter().cloned()));
+    let words =
+        commands::parser::parser().try_get_matches_from(program.chain(typed.iter().cloned()));
     let words = match words.map_err(|error| args::hinted(error, &typed)) {
         Ok(words) => words,
         Err(help) if !help.use_stderr() => help.exit(),
@@ -90,20 +54,23 @@ fn main() -> ExitCode {
     let has_file = matches!(last(&words).try_get_one::<PathBuf>("config"), Ok(Some(_)));
     let said = said_endpoints(&words);
     let begun = match &said {
-        Some(said) if !has_file => access::begin(root.as_deref(), said),
+        Some(said) if !has_file => connect::credentials::begin(root.as_deref(), said),
         _ => Ok(()),
     };
     let done = begun.and_then(|()| {
         // Only now: a command that repairs a wrong `--root` must not have that flag.
-        advice::remember(&typed);
+        output::suggested_commands::remember(&typed, Cli::command);
         if matches!(cli.command, CliCommand::Serve(_)) {
-            server_signals::handle()?;
+            signals::server::handle()?;
         } else if !cli.command.handles_stop_signals() {
-            first_process::end_at_signals()?;
+            signals::pid1::end_at_signals()?;
         }
         run(cli.command)
     });
-    ended(done, said.map(|said| access::endpoints(&said)))
+    ended(
+        done,
+        said.map(|said| connect::credentials::endpoints(&said)),
+    )
 }
 
 /// The exit status after a command. If no server answered, the message gets the reason for each
@@ -113,7 +80,8 @@ fn ended(done: Result<ExitCode, Exit>, endpoints: Option<Vec<String>>) -> ExitCo
         if exit.code == Code::NoService
             && !exit.has_reason
             && let Some(endpoints) = endpoints
-            && let Ok(diagnosed) = tenure_rt::block_on(reach::diagnose(&exit.message, &endpoints))
+            && let Ok(diagnosed) =
+                tenure_rt::block_on(connect::probe::diagnose(&exit.message, &endpoints))
         {
             exit = diagnosed;
         }
@@ -144,7 +112,7 @@ fn said_endpoints(mut words: &ArgMatches) -> Option<Vec<String>> {
 
 fn end(exit: &Exit) -> ExitCode {
     if !exit.message.is_empty() {
-        log::log_exit(exit);
+        output::log::log_exit(exit);
     }
     ExitCode::from(exit.code as u8)
 }

@@ -2,9 +2,9 @@
 
 use crate::error::Error;
 use crate::key_file::{KeyFile, cluster_of, is_replaced};
-use crate::measuring::Measuring;
+use crate::latency::Measuring;
 use crate::options::{Endpoints, Options};
-use crate::refusals::ConnectPatience;
+use crate::unreachable::ConnectPatience;
 use bytes::BytesMut;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -13,20 +13,20 @@ use std::future::{Future, pending};
 use std::io;
 use std::pin::Pin;
 use std::time::Duration;
+use tenure_core::base::ids::{Fence, Seed};
+use tenure_core::base::limits::IDENTIFIER_BYTES_MAX;
+use tenure_core::base::time::HostTime;
+use tenure_core::base::token::{ApiKey, SessionText};
 use tenure_core::client::{
     CALLS_MAX, CallId, Client, Failed, HOLDS_MAX, Input, LinkId, Loss, News, Output, Want,
 };
 use tenure_core::config::ConfigVersion;
-use tenure_core::ids::{Fence, Seed};
-use tenure_core::limits::IDENTIFIER_BYTES_MAX;
-use tenure_core::machine::answer::{Answer, Grant};
 use tenure_core::node::input::Ask;
-use tenure_core::time::HostTime;
-use tenure_core::token::{ApiKey, SessionText};
+use tenure_core::protocol::answer::{Answer, Grant};
 use tenure_core::wire::client::ServerMessage;
 use tenure_rt::net::{Dialer, Exchange, Stream};
 use tenure_rt::sync::{OwnedSemaphorePermit, mpsc, oneshot, watch};
-use tenure_rt::{belief, clock, select, spawn};
+use tenure_rt::{clock, lease_clock, select, spawn};
 
 /// How many calls may wait for the task. Further calls wait in their callers.
 pub(crate) const CALLS_QUEUED_MAX: usize = 1024;
@@ -139,7 +139,7 @@ impl World {
     async fn wait(&mut self, wake: HostTime) -> Woken {
         if wake < self.timer_at {
             self.timer_at = wake;
-            self.timer = Box::pin(belief::sleep_until_or_step(wake));
+            self.timer = Box::pin(lease_clock::sleep_until_or_step(wake));
         }
         let (input, output) = (&mut self.input, &mut self.output);
         let wire = &mut self.wire;
@@ -229,7 +229,7 @@ pub(crate) fn start(
     }
     let farewell = settings.patience;
     let seed = getrandom::u64().map_err(Error::Random)?;
-    let now = belief::now();
+    let now = lease_clock::now();
     let (ending, ended) = watch::channel(());
     let (teller, config) = watch::channel(None);
     let (teller_of_session, session) = watch::channel(None);
@@ -265,7 +265,7 @@ pub(crate) fn start(
         own_calls: u64::MAX,
         outputs: Vec::new(),
         config: teller,
-        clock_steps: belief::steps(),
+        clock_steps: lease_clock::steps(),
         _ended: ending,
     };
     drop(spawn(driver.run()));
@@ -318,7 +318,7 @@ impl Driver {
     /// Checks all grants after the wall clock stepped forward: the clock was wrong, or the machine
     /// was suspended.
     fn ask_after_step(&mut self) {
-        let steps = belief::steps();
+        let steps = lease_clock::steps();
         if std::mem::replace(&mut self.clock_steps, steps) != steps {
             let fences: Vec<Fence> = self.guards.keys().copied().collect();
             for fence in fences {
@@ -436,7 +436,7 @@ impl Driver {
             Err(error) => {
                 tracing::debug!(%error, "a server can't be reached");
                 self.down(link);
-                if self.refusals.add(&error, belief::now()) {
+                if self.refusals.add(&error, lease_clock::now()) {
                     self.take(Input::NoServer);
                 }
             }
@@ -469,7 +469,8 @@ impl Driver {
     /// Passes an input to the core's client. The time is read after the last byte of the input
     /// arrived (rule 23).
     fn take(&mut self, input: Input) {
-        self.client.step(belief::now(), input, &mut self.outputs);
+        self.client
+            .step(lease_clock::now(), input, &mut self.outputs);
     }
 
     /// Sends what the core's client has to send, and handles all its outputs.

@@ -14,12 +14,12 @@ use crate::Failed;
 use crate::error::Error;
 use crate::guard::Guard;
 use crate::handle::Client;
-use crate::watching::Watching;
+use crate::watch::Watching;
 use bytes::Bytes;
 use std::time::Duration;
-use tenure_core::ids::{Fence, Version};
-use tenure_core::limits::{VALUE_BYTES_MAX, WAIT_MS_MAX};
-use tenure_core::machine::key::Key;
+use tenure_core::base::ids::{Fence, Version};
+use tenure_core::base::limits::{VALUE_BYTES_MAX, WAIT_MS_MAX};
+use tenure_core::protocol::key::Key;
 use tenure_core::query::{LockView, Scope};
 use tenure_core::wire::codes;
 

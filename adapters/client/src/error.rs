@@ -1,10 +1,9 @@
 //! The errors of the client.
 
 use tenure_core::client::Failed;
-use tenure_core::machine::key::KeyError;
+use tenure_core::protocol::key::KeyError;
 use tenure_core::wire::client::Rejection;
-use tenure_core::wire::codes;
-use tenure_core::wire::codes::{Code, Outcome};
+use tenure_core::wire::codes::{self, Code, Outcome};
 
 /// Why a call failed.
 #[derive(Clone, Debug, thiserror::Error)]

@@ -3,20 +3,20 @@
 use crate::driver::DriverMessage;
 use crate::error::Error;
 use crate::handle::Client;
-use crate::watching::Watching;
+use crate::watch::Watching;
 use bytes::Bytes;
 use std::future::{Future, pending, poll_fn};
 use std::task::Poll;
 use std::time::Duration;
+use tenure_core::base::ids::{Fence, Slot, TicketId, Version};
+use tenure_core::base::time::HostTime;
 use tenure_core::client::{Failed, Loss, News, Want};
-use tenure_core::ids::{Fence, Slot, TicketId, Version};
-use tenure_core::machine::answer::{Answer, Grant};
-use tenure_core::machine::command::{Mode, Write};
-use tenure_core::machine::key::{Key, KeyKind};
-use tenure_core::machine::parts::Parts;
 use tenure_core::node::input::{Ask, Proof, Token, Verify};
+use tenure_core::protocol::answer::{Answer, Grant};
+use tenure_core::protocol::command::{Mode, Write};
+use tenure_core::protocol::key::{Key, KeyKind};
+use tenure_core::protocol::lock_set::Parts;
 use tenure_core::query::{Claim, EventId, Scope, Transition, What};
-use tenure_core::time::HostTime;
 use tenure_core::wire::client::ServerMessage;
 use tenure_rt::clock::{self, millis};
 use tenure_rt::select;
@@ -109,7 +109,7 @@ impl Guard {
         *self.news.borrow()
     }
 
-    /// The time until which the lock counts as held, on the clock of `tenure_rt::belief::now`.
+    /// The time until which the lock counts as held, on the clock of `tenure_rt::lease_clock::now`.
     /// `None` means no limit. A lock that is in jeopardy or lost returns zero.
     pub fn until(&self) -> Option<HostTime> {
         match self.news() {

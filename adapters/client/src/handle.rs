@@ -1,8 +1,7 @@
 //! The handle through which a program uses the client.
 
-use crate::driver;
 use crate::driver::{
-    CALLS_QUEUED_MAX, CallResult, DriverMessage, Handle, MESSAGES_QUEUED_MAX, Shown, granted,
+    self, CALLS_QUEUED_MAX, CallResult, DriverMessage, Handle, MESSAGES_QUEUED_MAX, Shown, granted,
 };
 use crate::election::Election;
 use crate::error::Error;
@@ -12,15 +11,15 @@ use bytes::Bytes;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
+use tenure_core::base::ids::{Fence, SessionId, TicketId, Version};
+use tenure_core::base::token::{Bound, PrivateKey, PublicKey, SessionText};
 use tenure_core::client::{CallId, Failed, HOLDS_MAX, Want};
 use tenure_core::config::ConfigVersion;
-use tenure_core::ids::{Fence, SessionId, TicketId, Version};
-use tenure_core::machine::answer::{Answer, Grant};
-use tenure_core::machine::command::{Force, Kill, Write};
-use tenure_core::machine::key::{Key, KeyError};
-use tenure_core::machine::parts::Parts;
 use tenure_core::node::input::{Ask, Proof};
-use tenure_core::token::{Bound, PrivateKey, PublicKey, SessionText};
+use tenure_core::protocol::answer::{Answer, Grant};
+use tenure_core::protocol::command::{Force, Kill, Write};
+use tenure_core::protocol::key::{Key, KeyError};
+use tenure_core::protocol::lock_set::Parts;
 use tenure_core::wire::client::ServerMessage;
 use tenure_rt::clock::millis;
 use tenure_rt::sync::mpsc::error::TrySendError;

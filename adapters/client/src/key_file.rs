@@ -5,7 +5,7 @@ use std::future::pending;
 use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
-use tenure_core::time::HostTime;
+use tenure_core::base::time::HostTime;
 use tenure_rt::clock;
 use tenure_rt::tls::AuthorityId;
 

@@ -30,17 +30,17 @@ mod error;
 mod guard;
 mod handle;
 mod key_file;
+mod latency;
 mod limits;
 mod lock;
-mod measuring;
 mod options;
 mod queries;
 mod queue;
-mod refusals;
 mod renewal;
 mod resume;
-mod take;
-mod watching;
+mod take_item;
+mod unreachable;
+mod watch;
 
 pub use election::{Election, Leader, Leadership, Observing};
 pub use error::Error;
@@ -52,28 +52,26 @@ pub use queries::{Seen, Servers};
 pub use queue::{PushRequest, Pushed};
 pub use renewal::{Renewal, Renewed};
 pub use resume::Resumed;
-pub use take::{ItemGuard, TakeRequest};
-pub use watching::Watching;
+pub use take_item::{ItemGuard, TakeRequest};
+pub use watch::Watching;
 
+pub use tenure_core::base::ids::{Fence, ItemId, SessionId, Slot, TicketId, TraceId, Version};
+pub use tenure_core::base::time::{ClusterTime, HostTime};
+pub use tenure_core::base::token::{PrivateKey, PublicKey, SessionText, TokenText};
 pub use tenure_core::client::{Failed, Loss, News};
 pub use tenure_core::config::ConfigVersion;
-pub use tenure_core::ids::{Fence, ItemId, SessionId, Slot, TicketId, TraceId, Version};
-pub use tenure_core::machine::answer::{Blocker, Grant};
-pub use tenure_core::machine::command::{Acquire, Cause, Force, Kill, Life, Mode, Write};
-pub use tenure_core::machine::key::{Key, Value};
-pub use tenure_core::machine::parts::{Part, Parts, PartsError};
-pub use tenure_core::machine::tags::Tags;
 pub use tenure_core::node::input::{Ask, Proof, Token, Verify};
+pub use tenure_core::protocol::answer::{Blocker, Grant};
+pub use tenure_core::protocol::command::{Acquire, Cause, Force, Kill, Life, Mode, Write};
+pub use tenure_core::protocol::key::{Key, Value};
+pub use tenure_core::protocol::lock_set::{Part, Parts, PartsError};
+pub use tenure_core::protocol::tags::Tags;
 pub use tenure_core::query::{
-    CardView, Claim, EventId, EventPage, EventQuery, HolderView, Listing, LockView, Order, Page,
-    PlaceView, Scope, Selector, SelectorError, Transition, Verdict, WaiterView, WaitingView, What,
+    CardView, ChannelOrder, Claim, EventId, EventPage, EventQuery, Group, HolderView, ItemFailure,
+    ItemState, ItemView, LimitQuery, LimitView, Listing, LockView, Order, Page, Paging, PlaceView,
+    QueueView, RowPage, Scope, Selector, SelectorError, Transition, Verdict, WaiterView,
+    WaitingView, What,
 };
-pub use tenure_core::query::{
-    ChannelOrder, Group, ItemFailure, ItemState, ItemView, LimitQuery, LimitView, Paging,
-    QueueView, RowPage,
-};
-pub use tenure_core::time::{ClusterTime, HostTime};
-pub use tenure_core::token::{PrivateKey, PublicKey, SessionText, TokenText};
 pub use tenure_core::wire::client::{Explained, Rejection, ServerRow};
 pub use tenure_core::wire::codes;
 

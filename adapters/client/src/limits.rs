@@ -5,9 +5,9 @@ use crate::handle::Client;
 use crate::lock::LockRequest;
 use crate::queries::{Seen, seen};
 use tenure_core::client::Want;
-use tenure_core::machine::answer::Answer;
-use tenure_core::machine::key::Key;
 use tenure_core::node::input::{Ask, Query};
+use tenure_core::protocol::answer::Answer;
+use tenure_core::protocol::key::Key;
 use tenure_core::query::{Group, LimitQuery, LimitView, RowPage};
 use tenure_core::wire::client::ServerMessage;
 

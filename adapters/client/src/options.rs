@@ -5,10 +5,10 @@ use std::fmt::Display;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use tenure_core::base::ids::{ClusterId, TraceId};
+use tenure_core::base::token::{ApiKey, PrivateKey};
+use tenure_core::base::values::{bare, text};
 use tenure_core::client::{SessionSettings, Settings};
-use tenure_core::ids::{ClusterId, TraceId};
-use tenure_core::token::{ApiKey, PrivateKey};
-use tenure_core::values::{bare, text};
 use tenure_rt::clock::millis;
 use tenure_rt::net::Dialer;
 

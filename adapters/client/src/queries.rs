@@ -2,16 +2,16 @@
 
 use crate::error::Error;
 use crate::handle::Client;
-use crate::watching::Watching;
+use crate::watch::Watching;
+use tenure_core::base::ids::{NodeId, Slot, TicketId};
+use tenure_core::base::limits::WATCH_MS_MAX;
+use tenure_core::base::time::ClusterTime;
 use tenure_core::client::Want;
-use tenure_core::ids::{NodeId, Slot, TicketId};
-use tenure_core::limits::WATCH_MS_MAX;
-use tenure_core::machine::key::Key;
 use tenure_core::node::input::{Ask, Query, Verify, Watch, Watched};
+use tenure_core::protocol::key::Key;
 use tenure_core::query::{
     EventId, EventPage, EventQuery, Listing, LockView, Page, PlaceView, Scope, Verdict,
 };
-use tenure_core::time::ClusterTime;
 use tenure_core::wire::client::{Explained, ServerMessage, ServerRow};
 
 /// An answer, and the position in the log at which it was true.

@@ -4,8 +4,8 @@ use crate::error::Error;
 use crate::handle::Client;
 use std::time::Duration;
 use tenure_core::client::Want;
-use tenure_core::machine::answer::Answer;
 use tenure_core::node::input::Proof;
+use tenure_core::protocol::answer::Answer;
 use tenure_rt::clock::millis;
 
 /// The result of a renewal.

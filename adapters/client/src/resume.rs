@@ -5,11 +5,11 @@ use crate::error::Error;
 use crate::guard::Guard;
 use crate::handle::Client;
 use crate::options::Options;
+use tenure_core::base::ids::Fence;
+use tenure_core::base::token::SessionText;
 use tenure_core::client::Want;
-use tenure_core::ids::Fence;
 use tenure_core::node::input::{Ask, Query};
 use tenure_core::query::WaitingView;
-use tenure_core::token::SessionText;
 use tenure_core::wire::client::ServerMessage;
 
 /// A resumed session.

@@ -1,32 +1,31 @@
 //! Tests of the client with a real node over real sockets. Its disk writes at once.
 
-use crate::codes;
 use crate::{
     Client, Error, Key, Life, Listing, Loss, Mode, News, Options, Order, Selector, SessionOptions,
-    Token, Verify,
+    Token, Verify, codes,
 };
 use server::Server;
 use std::future::Future;
 use std::time::Duration;
+use tenure_core::base::time::ClusterTime;
 use tenure_core::config::{Change, Config, Policy};
-use tenure_core::machine::key::path_prefix;
-use tenure_core::time::ClusterTime;
+use tenure_core::protocol::key::path_prefix;
 use tenure_rt::{block_on, clock, spawn};
 
 mod api_key;
 mod claims;
 mod convert;
+mod guard_events;
 mod items;
+mod metadata;
 mod nearest;
+mod no_orphans;
 mod operators;
 mod ports;
 mod resume;
 mod server;
-mod settled;
-mod told;
 mod transfer;
 mod watch;
-mod written;
 
 const PATIENCE: Duration = Duration::from_secs(20);
 /// When a test counts as hung. Some compute for seconds, and a busy machine gives them a tenth of a core.
@@ -438,7 +437,7 @@ fn another_configuration_is_noticed_with_the_next_keep_alive() {
         let known = known.expect("a server says hello");
         assert_eq!(known, server.config().shared().mark());
         let (before, change) = (server.config(), Change::Policy(Policy::default()));
-        let at = tenure_core::ids::Slot::new(5);
+        let at = tenure_core::base::ids::Slot::new(5);
         let shared = before.shared();
         let shared = shared.apply(at, ClusterTime::ZERO, "ann", known.change, &change);
         let shared = shared.expect("no other client changes anything");

@@ -1,7 +1,7 @@
 //! Counters of the disk's work, for metrics and to choose the thread that syncs.
 
 use crate::error::DiskError;
-use crate::{files, keeper, segments};
+use crate::{files, segments, snapshots};
 use rustix::fs::statvfs;
 use std::io;
 use std::path::Path;
@@ -48,8 +48,8 @@ impl DiskUsage {
     pub fn in_dir(dir: &Path) -> Result<Self, DiskError> {
         Ok(Self {
             log: bytes_in(&dir.join(segments::FOLDER))?,
-            snapshots: bytes_in(&dir.join(keeper::FOLDER))?
-                + bytes_in(&dir.join(keeper::UNFINISHED))?,
+            snapshots: bytes_in(&dir.join(snapshots::FOLDER))?
+                + bytes_in(&dir.join(snapshots::UNFINISHED))?,
             free: free_in(dir).map_err(DiskError::io("measured", dir))?,
         })
     }

@@ -1,23 +1,23 @@
 //! An open data directory.
 
-use crate::active::Active;
+use crate::active_segment::Active;
 use crate::counters::Counters;
-use crate::end_file::EndFile;
+use crate::directory_lock::DirectoryLock;
 use crate::error::DiskError;
 use crate::files::{Files, check_in_place};
-use crate::group::{GroupWrite, Sealed};
-use crate::lock::DirectoryLock;
+use crate::group_write::{GroupWrite, Sealed};
+use crate::log_end_file::EndFile;
 use crate::log_read::LogRead;
 use crate::segments::Segments;
-use crate::spare::Spares;
+use crate::spare_segments::Spares;
 use crate::superblock::SuperblockFile;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
+use tenure_core::base::ids::{Ballot, RecordNo, Slot};
+use tenure_core::base::level::Level;
 use tenure_core::config::Membership;
-use tenure_core::ids::{Ballot, RecordNo, Slot};
-use tenure_core::machine::level::Level;
 use tenure_core::node::input::Space;
 use tenure_core::replica::record::Record;
 use tenure_core::wal::superblock::{Durable, Pending, Superblock};

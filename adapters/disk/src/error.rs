@@ -2,9 +2,9 @@
 
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
-use tenure_core::ids::{ClusterId, NodeId};
+use tenure_core::base::ids::{ClusterId, NodeId};
 use tenure_core::wal::damage::Damage;
-use tenure_core::wal::end::LogEnd;
+use tenure_core::wal::end_marker::LogEnd;
 use tenure_core::wal::recovery::SnapshotMissing;
 use tenure_core::wal::snapshot::SnapshotDamage;
 use tenure_core::wal::superblock::SuperblockError;

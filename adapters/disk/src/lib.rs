@@ -23,43 +23,43 @@
 //! After a failed sync every further call is refused. The sync is never repeated: the kernel may
 //! have dropped the pages that it could not write, and would report success.
 
-mod active;
+mod active_segment;
 mod counters;
+mod directory_lock;
 mod disk;
-mod end_file;
 mod error;
 mod files;
-mod group;
-mod keeper;
-mod lock;
+mod group_write;
+mod log_end_file;
 mod log_read;
-mod mapping;
+mod mmap;
 mod opening;
 mod segments;
-mod spare;
+mod snapshots;
+mod spare_segments;
 mod superblock;
 mod trace;
 mod truncation;
 
 pub use counters::{Counters, DiskUsage};
+pub use directory_lock::DirectoryLock;
 pub use disk::{Counting, Disk, SuperblockWriter};
 pub use error::DiskError;
 pub use files::{FILE_MODE, create_private_folder};
-pub use group::Sealed;
-pub use keeper::{Kept, SnapshotFiles};
-pub use lock::DirectoryLock;
+pub use group_write::Sealed;
 pub use log_read::LogRead;
 pub use opening::{DiskOptions, Opening, Owner, StoredLog};
+pub use snapshots::{Kept, SnapshotFiles};
 pub use tenure_core::node::input::Space;
 pub use trace::FileEvent;
 pub use truncation::Truncation;
 
 /// The files and folders that this crate keeps in a data directory.
 pub const NAMES: [&str; 6] = [
-    lock::NAME,
+    directory_lock::NAME,
     opening::SUPERBLOCK,
-    end_file::NAME,
+    log_end_file::NAME,
     segments::FOLDER,
-    keeper::FOLDER,
-    keeper::UNFINISHED,
+    snapshots::FOLDER,
+    snapshots::UNFINISHED,
 ];

@@ -4,8 +4,8 @@ use crate::error::DiskError;
 use crate::segments::Segments;
 use std::fs::File;
 use std::path::PathBuf;
+use tenure_core::base::ids::SegmentNo;
 use tenure_core::entry::Entry;
-use tenure_core::ids::SegmentNo;
 use tenure_core::wal::index::{Piece, ReadPlan};
 use tenure_core::wal::writer::WriteGroup;
 

@@ -1,14 +1,14 @@
 //! Creating and opening a data directory.
 
-use crate::active::Active;
+use crate::active_segment::Active;
+use crate::directory_lock::DirectoryLock;
 use crate::disk::{Disk, DiskState};
-use crate::end_file::{self, EndFile, check_end};
 use crate::error::DiskError;
 use crate::files::{self, Files, create_private_folder};
-use crate::keeper::{self, SnapshotFiles};
-use crate::lock::DirectoryLock;
+use crate::log_end_file::{self, EndFile, check_end};
 use crate::segments::{Segments, Urgency};
-use crate::spare::{AHEAD, Spares};
+use crate::snapshots::{self, SnapshotFiles};
+use crate::spare_segments::{AHEAD, Spares};
 use crate::superblock::SuperblockFile;
 use crate::trace::FileEvent;
 use bytes::Bytes;
@@ -19,18 +19,18 @@ use std::sync::Arc;
 use std::sync::mpsc::SyncSender;
 use std::thread;
 use std::time::{Duration, Instant};
-use tenure_core::ids::{ClusterId, Incarnation, NodeId, SegmentNo, SnapshotId};
+use tenure_core::base::ids::{ClusterId, Incarnation, NodeId, SegmentNo, SnapshotId};
+use tenure_core::base::level::Level;
 use tenure_core::machine::Machine;
-use tenure_core::machine::level::Level;
 use tenure_core::replica::record::Recovered;
-use tenure_core::wal::end::Reached;
+use tenure_core::wal::end_marker::Reached;
 use tenure_core::wal::recovery::{Floor, Recovery, Tail, has_only_stray_bytes};
 use tenure_core::wal::superblock::{self, Durable, Superblock};
 use tenure_core::wal::{LogIdentity, Sizes};
 
-pub use reading::StoredLog;
+pub use read_only::StoredLog;
 
-mod reading;
+mod read_only;
 
 /// The server to which a data directory belongs.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -369,8 +369,8 @@ fn check_formatted(dir: &Path) -> Result<(), DiskError> {
         return Ok(());
     }
     let segments = Segments::of(dir, Files::read_only());
-    let snapshots = dir.join(keeper::FOLDER);
-    let has_data = dir.join(end_file::NAME).exists()
+    let snapshots = dir.join(snapshots::FOLDER);
+    let has_data = dir.join(log_end_file::NAME).exists()
         || (segments.folder().is_dir() && !segments.list()?.is_empty())
         || (snapshots.is_dir() && !files::list(&snapshots)?.is_empty());
     if has_data && !dir.join(UNFINISHED).exists() {

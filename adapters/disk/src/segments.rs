@@ -6,16 +6,15 @@
 use crate::counters::free_in;
 use crate::error::DiskError;
 use crate::files::{self, Files, advise};
-use crate::mapping::Mapping;
+use crate::mmap::Mapping;
 use rustix::fs::Advice;
 use std::fs::{self, File};
-use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread;
 use std::time::Duration;
-use tenure_core::ids::SegmentNo;
+use std::{io, thread};
+use tenure_core::base::ids::SegmentNo;
 
 /// The folder of the segments in a data directory.
 pub(crate) const FOLDER: &str = "wal";

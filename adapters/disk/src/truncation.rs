@@ -6,7 +6,7 @@ use crate::segments::Segments;
 use crate::superblock::SuperblockFile;
 use std::path::PathBuf;
 use std::sync::Arc;
-use tenure_core::ids::{SegmentNo, Slot, SnapshotId};
+use tenure_core::base::ids::{SegmentNo, Slot, SnapshotId};
 use tenure_core::wal::superblock::Durable;
 
 /// A truncation of the log, on its way to the thread that runs it and back. It carries the

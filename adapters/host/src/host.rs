@@ -1,44 +1,44 @@
 //! The loop that runs the node.
 
 use crate::backlog::Backlog;
-use crate::callers::Connections;
+use crate::client_connections::Connections;
 use crate::disk_thread::{DiskThread, Place};
 use crate::log::Log;
 use crate::metrics::{Metrics, OfNode};
 use crate::node_sender::{Age, FromCaller, FromPeer, Inbox};
 use crate::peers::Peers;
-use crate::published::Publisher;
-use crate::snapshots::{JobResult, SnapshotJob, SnapshotThread};
+use crate::published_config::Publisher;
+use crate::snapshot_thread::{JobResult, SnapshotJob, SnapshotThread};
 use crate::syncer::{SyncMode, Syncer};
 use std::collections::VecDeque;
 use std::io;
 use std::time::Duration;
+use tenure_core::base::ids::{Ballot, ClusterId, NodeId, RecordNo, Slot, SnapshotId};
+use tenure_core::base::level::Level;
+use tenure_core::base::time::HostTime;
 use tenure_core::config::Membership;
 use tenure_core::entry::Entry;
-use tenure_core::ids::{Ballot, ClusterId, NodeId, RecordNo, Slot, SnapshotId};
 use tenure_core::machine::OlderCount;
-use tenure_core::machine::level::Level;
 use tenure_core::node::input::{Input, Space};
 use tenure_core::node::output::{Halt, Output};
 use tenure_core::node::{Node, View};
 use tenure_core::replica::record::Record;
-use tenure_core::time::HostTime;
-use tenure_rt::clock::Alarm;
+use tenure_rt::clock::{self, Alarm};
 use tenure_rt::sync::{oneshot, watch};
-use tenure_rt::{clock, select, standby, yield_now};
+use tenure_rt::{select, standby, yield_now};
 
-use api_keys::ApiKeys;
+use api_key_expiry::ApiKeys;
 use audit::Audit;
-use writing::SuperblockChange;
+use wal::SuperblockChange;
 
-mod api_keys;
+mod api_key_expiry;
 mod audit;
+mod events;
 mod intake;
-mod keeping;
-mod telling;
+mod snapshots;
 #[cfg(test)]
 mod tests;
-mod writing;
+mod wal;
 
 /// How long a stopping server waits for another leader, if it leads, and for outstanding replies.
 const LEAVE_PATIENCE: Duration = Duration::from_secs(1);
@@ -310,7 +310,7 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
         let asked_age = std::mem::take(&mut self.asked_age);
         if let Some(view) = self.node.view() {
             self.metrics.see(&view, now);
-            telling::log_level(&mut self.level, &view);
+            events::log_level(&mut self.level, &view);
             let ends = &self.metrics.api_key_end;
             self.api_keys.look(&view, now, ends);
             let now = (view.applied, view.machine.stamp());

@@ -15,30 +15,30 @@
 //!                                         └──> Keeper   snapshots, truncation, on their own thread
 //! ```
 
-mod arrival;
+mod arrival_clock;
 mod backlog;
-mod callers;
+mod client_connections;
 mod disk_thread;
 pub mod host;
 pub mod log;
+mod log_rate_limit;
 pub mod metrics;
 pub mod node_sender;
 pub mod peers;
-pub mod published;
+pub mod published_config;
 mod refused_credentials;
-mod seldom;
-mod snapshots;
+mod snapshot_thread;
 mod syncer;
 
-pub use arrival::ArrivalClock;
+pub use arrival_clock::ArrivalClock;
 pub use host::{Host, HostError, HostOptions, Status, Steps};
 pub use log::{Appended, DiskJob, Group, Keeper, Kept, Log};
+pub use log_rate_limit::Seldom;
 pub use metrics::Metrics;
 pub use node_sender::{Age, Conn, Full, LogInstant, NodeSender, Replies, Stopped};
 pub use peers::Peers;
-pub use published::{Published, Publisher, publish};
+pub use published_config::{Published, Publisher, publish};
 pub use refused_credentials::log_refused_credential;
-pub use seldom::Seldom;
 pub use syncer::SyncMode;
 
 #[cfg(test)]

@@ -3,11 +3,11 @@
 use bytes::Bytes;
 use std::io;
 use std::time::Duration;
+use tenure_core::base::ids::{Ballot, RecordNo, Slot, SnapshotId};
+use tenure_core::base::level::Level;
 use tenure_core::config::Membership;
 use tenure_core::entry::Entry;
-use tenure_core::ids::{Ballot, RecordNo, Slot, SnapshotId};
 use tenure_core::machine::Machine;
-use tenure_core::machine::level::Level;
 use tenure_core::node::input::Space;
 use tenure_core::node::output::Received;
 use tenure_core::replica::record::Record;

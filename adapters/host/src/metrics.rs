@@ -15,25 +15,25 @@ use prometheus::{
 };
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use tenure_core::machine::answer::Answer;
-use tenure_core::machine::level::Level;
+use tenure_core::base::level::Level;
+use tenure_core::base::time::HostTime;
 use tenure_core::node::View;
 use tenure_core::node::input::{Ask, Space};
 use tenure_core::node::output::{OperatorEvent, Reply};
-use tenure_core::time::HostTime;
+use tenure_core::protocol::answer::Answer;
 use tenure_core::wire::codes::{self, Code};
 
+mod client_labels;
 mod contention;
-mod refused;
-mod rounds;
-mod sampled;
+mod longest_round;
+mod refused_connections;
 mod syncs;
 mod work_queues;
 mod zones;
 
-pub use refused::{ConnectionRefusal, RefusedConnections};
-use rounds::LongestRound;
-use sampled::Sampled;
+use client_labels::Sampled;
+use longest_round::LongestRound;
+pub use refused_connections::{ConnectionRefusal, RefusedConnections};
 pub(crate) use syncs::Syncs;
 use zones::Zones;
 

@@ -4,14 +4,14 @@ use crate::host::HostError;
 use crate::metrics::RefusedConnections;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
-use tenure_core::fair_queue::{Lane, LaneCounts};
-use tenure_core::ids::{Boot, NodeId, Slot, Tag};
-use tenure_core::limits::with_reserve;
+use tenure_core::base::ids::{Boot, NodeId, Slot, Tag};
+use tenure_core::base::limits::with_reserve;
+use tenure_core::base::time::ClusterTime;
+use tenure_core::collections::fair_queue::{Lane, LaneCounts};
 use tenure_core::node::Secrets;
 use tenure_core::node::input::Request;
 use tenure_core::node::output::Reply;
 use tenure_core::replica::message::Message;
-use tenure_core::time::ClusterTime;
 use tenure_rt::lock;
 use tenure_rt::sync::{mpsc, oneshot};
 

@@ -1,6 +1,6 @@
 //! The connections to the other servers, as the host uses them.
 
-use tenure_core::ids::NodeId;
+use tenure_core::base::ids::NodeId;
 use tenure_core::replica::message::Message;
 
 /// Sends messages to the other servers. Messages may be lost, but those that arrive are in order.

@@ -1,7 +1,7 @@
 //! Audit lines for credentials that are refused before a request reaches the node: certificates,
 //! invitations, and headers that cannot be read.
 
-use crate::seldom::Seldom;
+use crate::log_rate_limit::Seldom;
 use std::net::IpAddr;
 use std::sync::LazyLock;
 use tenure_rt::clock;

@@ -11,8 +11,8 @@ use crate::log::Group;
 use crate::metrics::Syncs;
 use std::io;
 use std::time::Duration;
-use tenure_core::ids::RecordNo;
-use tenure_core::wal::pace::SlowSyncDetector;
+use tenure_core::base::ids::RecordNo;
+use tenure_core::wal::sync_latency::SlowSyncDetector;
 use tenure_rt::clock;
 
 /// The thread on which groups are synced.

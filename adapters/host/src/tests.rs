@@ -1,9 +1,9 @@
 //! The loop with a scripted node, a scripted disk and real time.
 
-mod ending;
-mod keeping;
-mod leaving;
-mod waiting;
+mod disconnects;
+mod hung_disk;
+mod shutdown;
+mod snapshots;
 
 use crate::{
     Appended, Conn, DiskJob, Group, Host, HostError, HostOptions, Log, Metrics, NodeSender, Peers,
@@ -14,15 +14,15 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
+use tenure_core::base::ids::{Ballot, Boot, NodeId, RecordNo, Slot, TraceId, ZoneId};
+use tenure_core::base::time::HostTime;
 use tenure_core::config::{Membership, Principal};
 use tenure_core::entry::Entry;
-use tenure_core::ids::{Ballot, Boot, NodeId, RecordNo, Slot, TraceId, ZoneId};
-use tenure_core::machine::command::Client;
 use tenure_core::node::input::{Ask, Input, Request, Space, Timing};
 use tenure_core::node::output::{Failure, Halt, Output, Reply};
+use tenure_core::protocol::command::Client;
 use tenure_core::replica::message::Message;
 use tenure_core::replica::record::Record;
-use tenure_core::time::HostTime;
 use tenure_rt::{block_on, clock, spawn};
 
 /// The events of a test, in order.
@@ -64,7 +64,7 @@ impl Events {
 pub(crate) struct Script {
     events: Events,
     next: RecordNo,
-    asked: Vec<(RecordNo, tenure_core::ids::Tag)>,
+    asked: Vec<(RecordNo, tenure_core::base::ids::Tag)>,
     /// Why it halts at request [`HALTING`], which it answers in the same step.
     halts: Option<Halt>,
     /// The time that it got with the latest request.

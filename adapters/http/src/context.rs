@@ -1,43 +1,43 @@
 //! What the handlers share: the state of this server, and the context of each request.
 
-use crate::address::decoded;
-use crate::answer_limit::AnswerLimit;
-use crate::ask::escaped;
-use crate::credentials::on_behalf_of;
-use crate::cursor::Cursors;
-use crate::explain;
-use crate::gateway::{Call, Gateway, NoAnswer};
-use crate::hang_up::CountGuard;
-use crate::keyring::Keyrings;
-use crate::keys;
+use crate::client::escaped;
 use crate::metrics::HttpMetrics;
-use crate::pages::Pages;
-use crate::params::Params;
-use crate::problem::Problem;
-use crate::pulse::Pulse;
-use crate::request::{Head, InZone, single};
-use crate::secure::Certificate;
-use crate::serve::SnapshotPath;
-use crate::survey::Survey;
-use crate::trace::TraceIds;
-use crate::turns::Turns;
+use crate::request::authentication::Certificate;
+use crate::request::credentials::on_behalf_of;
+use crate::request::cursor::Cursors;
+use crate::request::head::{Head, InZone, single};
+use crate::request::keys;
+use crate::request::params::Params;
+use crate::request::path::decoded;
+use crate::request::trace::TraceIds;
+use crate::response::explain;
+use crate::response::memory_limit::AnswerLimit;
+use crate::response::problem::Problem;
+use crate::state::event_cache::Pages;
+use crate::state::gateway::{Call, Gateway, NoAnswer};
+use crate::state::keyring::Keyrings;
+use crate::state::liveness::Pulse;
+use crate::state::round_robin::Turns;
+use crate::state::status_cache::Survey;
+use crate::transport::disconnect::CountGuard;
 use bytes::Bytes;
 use http::HeaderMap;
 use std::net::IpAddr;
 use std::ops::Range;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
+use tenure_core::base::ids::{Slot, SnapshotId, TraceId, ZoneId};
+use tenure_core::base::time::HostTime;
+use tenure_core::base::token::{Bound, Token, TokenText};
+use tenure_core::base::values;
 use tenure_core::config::{Config, Identity, Principal};
-use tenure_core::ids::{Slot, TraceId, ZoneId};
-use tenure_core::machine::answer::{Answer, Refusal};
-use tenure_core::machine::command::Client;
-use tenure_core::machine::key::Key;
 use tenure_core::node::input::{Ask, Query, Request, Timing};
 use tenure_core::node::output::{Failure, Reply};
+use tenure_core::protocol::answer::{Answer, Refusal};
+use tenure_core::protocol::command::Client;
+use tenure_core::protocol::key::Key;
 use tenure_core::query::ItemView;
-use tenure_core::time::HostTime;
-use tenure_core::token::{Bound, Token, TokenText};
-use tenure_core::values;
 use tenure_host::Published;
 use tenure_rt::net::Dialer;
 use tenure_rt::tls::{Given, User};
@@ -433,7 +433,7 @@ pub(crate) async fn heard(call: &mut Call<'_>) -> Result<Heard, Problem> {
 macro_rules! respond {
     ($decided:expr, $expected:pat => $body:expr) => {
         match $decided {
-            ($expected, slot) => Ok($crate::document::ok(slot, &$body)),
+            ($expected, slot) => Ok($crate::response::document::ok(slot, &$body)),
             (answer, slot) => Err($crate::context::refused(answer, slot)),
         }
     };
@@ -466,3 +466,6 @@ pub(crate) fn unexpected(reply: Reply) -> Problem {
         }
     }
 }
+
+/// Finds the file of a durable snapshot.
+pub type SnapshotPath = Box<dyn Fn(SnapshotId) -> PathBuf + Send + Sync>;

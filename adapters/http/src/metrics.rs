@@ -4,7 +4,7 @@
 use http::StatusCode;
 use prometheus::{IntCounterVec, Opts, Registry};
 use std::time::Duration;
-use tenure_core::time::HostTime;
+use tenure_core::base::time::HostTime;
 use tenure_host::Seldom;
 use tenure_host::metrics::shown;
 use tenure_rt::clock;

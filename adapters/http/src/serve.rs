@@ -1,20 +1,20 @@
 //! The HTTP listener, and the limits of its connections.
 
-use crate::answer_limit::AnswerLimit;
-use crate::body::Body;
-use crate::connection::{IDLE_TIMEOUT, connection, protocols};
-use crate::context::{AppState, WAIT_MARGIN};
-use crate::gateway::Gateway;
-use crate::keyring::Keyrings;
+use crate::api::router::Router;
+use crate::context::{AppState, SnapshotPath, WAIT_MARGIN};
+use crate::handlers::health::readiness::{self, OnReadiness};
 use crate::metrics::HttpMetrics;
-use crate::pages::Pages;
-use crate::pulse::{HANGS_AFTER, Pulse};
-use crate::readiness::{self, OnReadiness};
-use crate::router::Router;
-use crate::source::Source;
-use crate::survey::Survey;
-use crate::trace::TraceIds;
-use crate::turns::Turns;
+use crate::request::trace::TraceIds;
+use crate::response::memory_limit::AnswerLimit;
+use crate::serve::connection::{IDLE_TIMEOUT, connection, protocols};
+use crate::state::event_cache::Pages;
+use crate::state::gateway::Gateway;
+use crate::state::keyring::Keyrings;
+use crate::state::liveness::{HANGS_AFTER, Pulse};
+use crate::state::round_robin::Turns;
+use crate::state::status_cache::Survey;
+use crate::transport::body::Body;
+use crate::transport::request_source::Source;
 use bytes::Bytes;
 use http::header::AUTHORIZATION;
 use http::{Request, Response};
@@ -25,10 +25,8 @@ use prometheus::Registry;
 use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
-use tenure_core::ids::SnapshotId;
 use tenure_host::metrics::ConnectionRefusal;
 use tenure_host::{NodeSender, Published, Stopped};
 use tenure_rt::connection_limit::{ConnectionLimit, ConnectionPermit};
@@ -36,6 +34,8 @@ use tenure_rt::net::{Dialer, Greeted, Incoming, Listener, Stream, is_local};
 use tenure_rt::sync::watch;
 use tenure_rt::tls::Given;
 use tenure_rt::{clock, select, spawn};
+
+pub(crate) mod connection;
 
 /// The maximum number of connections that get a single answer. A server uses these while it is not
 /// ready, or when it has the maximum number of normal connections.
@@ -79,9 +79,6 @@ pub const fn check_address(address: SocketAddr) -> Result<(), ServeError> {
         Err(ServeError::NotLoopback { address })
     }
 }
-
-/// Finds the file of a durable snapshot.
-pub type SnapshotPath = Box<dyn Fn(SnapshotId) -> PathBuf + Send + Sync>;
 
 /// What the HTTP server needs.
 pub struct Served {

@@ -4,11 +4,11 @@
 //! The files are plain ES modules with Preact and `htm`, so there is no build step. Names are
 //! inserted as text, never as markup.
 
-use crate::body::{Body, Response};
-use crate::document::with_headers;
-use crate::keys::to_hex;
-use crate::problem::{Answered, Problem};
-use crate::request::check_head;
+use crate::request::head::check_head;
+use crate::request::keys::to_hex;
+use crate::response::document::with_headers;
+use crate::response::problem::{Answered, Problem};
+use crate::transport::body::{Body, Response};
 use http::header::{
     CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, ETAG, IF_NONE_MATCH, LOCATION,
     REFERRER_POLICY, X_CONTENT_TYPE_OPTIONS,

@@ -4,7 +4,7 @@ use std::pin::Pin;
 #[cfg(not(madsim))]
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
-use tenure_core::time::HostTime;
+use tenure_core::base::time::HostTime;
 
 /// Nanoseconds since the machine started, as its hardware counts them, including suspends.
 ///

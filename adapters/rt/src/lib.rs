@@ -11,13 +11,13 @@
 //! - `SystemTime` and `Instant` are simulated, but raw system calls are not. So all code uses
 //!   [`clock::now`].
 
-pub mod belief;
 pub mod clock;
 pub mod connection_limit;
-pub mod descriptors;
 pub mod duplex;
-pub mod http;
+pub mod hyper_executor;
+pub mod lease_clock;
 pub mod net;
+pub mod open_file_limit;
 #[cfg(not(madsim))]
 mod resolver;
 pub mod signal;
@@ -25,10 +25,12 @@ pub mod standby;
 mod start;
 pub mod tls;
 
+// The name under which earlier versions of the Rust client document the clock of `Guard::until`.
+#[doc(hidden)]
+pub use lease_clock as belief;
 pub use start::block_on;
-pub use tokio::select;
-pub use tokio::sync;
 pub use tokio::task::{JoinHandle, yield_now};
+pub use tokio::{select, sync};
 
 use std::pin::Pin;
 use std::sync::{Mutex, MutexGuard, PoisonError};

@@ -10,7 +10,7 @@ use std::io;
 use std::net::{SocketAddr, ToSocketAddrs as _};
 use std::sync::{Arc, LazyLock, Mutex};
 use std::time::Duration;
-use tenure_core::time::HostTime;
+use tenure_core::base::time::HostTime;
 use tokio::sync::watch;
 
 /// How long a caller waits for a new result if there is a previous one.

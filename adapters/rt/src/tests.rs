@@ -2,9 +2,8 @@
 #[expect(unreachable_pub, reason = "the file belongs to a library")]
 mod skip;
 
-use crate::duplex;
 use crate::net::{Dialer, Exchange, Listener, Stream};
-use crate::{block_on, clock, spawn};
+use crate::{block_on, clock, duplex, spawn};
 use bytes::BytesMut;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
@@ -53,7 +52,7 @@ const DAY: Duration = Duration::from_secs(86_400);
 fn the_clock_counts_what_the_machine_slept() {
     if let Some(before) = std::env::var_os(SLEPT) {
         let before = before.to_str().and_then(|text| text.parse().ok());
-        let before = tenure_core::time::HostTime::from_nanos(before.expect("a number"));
+        let before = tenure_core::base::time::HostTime::from_nanos(before.expect("a number"));
         assert!(clock::now().since(before) >= DAY, "a day went by");
         return;
     }

@@ -5,27 +5,27 @@
 //! recognize a server at any address.
 
 mod authority;
-mod caller;
 mod client_authorities;
-mod enrolled;
-mod given;
-mod outside;
-mod pem;
-mod session;
-mod trust;
 #[cfg(not(madsim))]
-mod turns;
+mod handshake_limit;
+mod operator_certs;
+mod peer_identity;
+mod pem;
+mod pinned_clients;
+mod public_roots;
+mod stream;
+mod verifier;
 mod x509;
 
 pub use authority::{Authorities, AuthorityId, IssueError};
-pub use caller::{PeerIdentity, User};
-pub use enrolled::Enrolled;
-pub use given::{Given, GivenError};
-pub use outside::OutsideError;
-pub(crate) use session::TlsStream;
+pub use operator_certs::{Given, GivenError};
+pub use peer_identity::{PeerIdentity, User};
+pub use pinned_clients::Enrolled;
+pub use public_roots::OutsideError;
+pub(crate) use stream::TlsStream;
 
 use authority::RenewingCertificate;
-use caller::CertificateChecker;
+use peer_identity::CertificateChecker;
 use rustls::client::{ResolvesClientCert, Resumption, WantsClientCert};
 use rustls::crypto::aws_lc_rs::{default_provider, kx_group};
 use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms};
@@ -36,7 +36,7 @@ use rustls::{ClientConfig, ConfigBuilder, ServerConfig, SignatureScheme, version
 use std::fmt::{self, Debug, Formatter};
 use std::io;
 use std::sync::{Arc, LazyLock};
-use trust::{Believed, CertificateRole, Clients, ServerVerifier};
+use verifier::{Believed, CertificateRole, Clients, ServerVerifier};
 
 /// The cryptographic algorithms.
 fn provider() -> &'static Arc<CryptoProvider> {
@@ -235,7 +235,10 @@ impl Connector {
         certificate: &[u8],
         key: &[u8],
     ) -> Result<Self, GivenError> {
-        let pair = Arc::new(SingleCertAndKey::from(given::pair(certificate, key)?));
+        let pair = Arc::new(SingleCertAndKey::from(operator_certs::pair(
+            certificate,
+            key,
+        )?));
         let config = Self::to(Believed::Named(authority));
         Ok(Self::of(config.with_client_cert_resolver(pair)))
     }

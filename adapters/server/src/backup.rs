@@ -3,15 +3,15 @@
 //! A running cluster sends its backup over HTTP. A recovery after a lost majority is a backup from
 //! the data of one server, and its restore. So fences are raised in one place.
 
-use crate::key;
-use crate::progress::Progress;
+use crate::console::progress::Progress;
+use crate::token_key;
 use rustix::fs::{Mode, OFlags};
 use std::fs::File;
 use std::io::{self, BufReader, Read, Seek as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use tenure_core::base::ids::{Fence, Seed};
 use tenure_core::config::Shared;
-use tenure_core::ids::{Fence, Seed};
 use tenure_core::machine::snapshot::{Restore, RestoreError};
 use tenure_core::machine::{Limits, Machine, RestoreTimes, WrongClock};
 use tenure_core::node::Secrets;
@@ -19,10 +19,10 @@ use tenure_core::wal::backup::{BackupHeader, HEADER_BYTES, HeaderError, KeyMark}
 use tenure_core::wal::snapshot::{SnapshotDamage, SnapshotReader};
 use tenure_rt::clock;
 
-pub use survivor::{SurvivorError, save_from};
+pub use offline::{SurvivorError, save_from};
 
-mod survivor;
-mod text;
+mod offline;
+mod summary;
 
 /// Why a file can't be restored.
 #[derive(Debug, thiserror::Error)]
@@ -147,7 +147,7 @@ impl Backup {
 
 /// The mark of the first of these token keys.
 fn mark_of(secrets: &Secrets) -> KeyMark {
-    KeyMark::of(key::signer(&key::id(secrets)))
+    KeyMark::of(token_key::signer(&token_key::id(secrets)))
 }
 
 /// Whether a file has other content than a backup, whole or damaged.

@@ -4,20 +4,20 @@
 //! address, it gets the same number, as long as that member has no vote. An observer that forgets
 //! its data does no harm to locks.
 
-use crate::key::{self, text_in};
 use crate::security::Security;
 use crate::settings::{Join, JoinCredential};
+use crate::token_key::{self, text_in};
 use serde_json::Value;
 use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use tenure_core::base::ids::NodeId;
+use tenure_core::base::level::Level;
+use tenure_core::base::values::{Invitation, bare};
 use tenure_core::config::{ConfigRelation, Member, Shared};
-use tenure_core::ids::NodeId;
-use tenure_core::machine::level::Level;
 use tenure_core::node::Secrets;
-use tenure_core::values::{Invitation, bare};
-use tenure_http::ask::{Ask, ask_there};
+use tenure_http::client::{Ask, ask_there};
 use tenure_rt::clock;
 use tenure_rt::net::{Dialer, resolve_all};
 use tenure_rt::tls::{Given, IssueError, is_foreign};
@@ -98,7 +98,7 @@ pub(crate) async fn join(
         }
         None => return Err(JoinError::NoKey),
     };
-    let key_id = ours.map(key::id);
+    let key_id = ours.map(token_key::id);
     let level = Level::LATEST.get().to_string();
     let form = [
         (proof.0, proof.1.as_str()),
@@ -179,7 +179,7 @@ async fn ask_all(
         };
         for address in addresses {
             if let Some(ours) = key_id {
-                let theirs = key::id_at(dialer, address, name).await;
+                let theirs = token_key::id_at(dialer, address, name).await;
                 if theirs.is_some_and(|theirs| theirs != ours) {
                     return Err(JoinError::OtherKey(address));
                 }
@@ -242,7 +242,7 @@ fn read(body: &Value) -> Option<Joined> {
         node,
         genesis,
         config,
-        token_key: token_key.and_then(|text| key::parse(text).ok()),
+        token_key: token_key.and_then(|text| token_key::parse(text).ok()),
         waits: body["waits"] == true,
     })
 }
@@ -258,9 +258,9 @@ fn bytes(hex: &str) -> Option<Vec<u8>> {
 mod tests {
     use super::{JoinError, bytes, read, refused};
     use serde_json::json;
+    use tenure_core::base::ids::{ClusterId, NodeId, Slot};
+    use tenure_core::base::time::ClusterTime;
     use tenure_core::config::{Change, Member, Role, Shared};
-    use tenure_core::ids::{ClusterId, NodeId, Slot};
-    use tenure_core::time::ClusterTime;
 
     fn member(node: u64) -> Member {
         Member {

@@ -1,15 +1,18 @@
 //! A server's TLS data: the cluster's certificate authority, and the server's certificate. Both are
 //! derived from the token key.
 
-use crate::key;
+use crate::token_key;
+use tenure_core::base::values::Address;
 use tenure_core::config::Member;
 use tenure_core::node::Secrets;
-use tenure_core::values::Address;
 use tenure_http::{Keyring, Secure};
 use tenure_rt::net::{Dialer, OnLoopback};
 use tenure_rt::tls::{
     Authorities, Connector, Given, IssueError, OwnCertificate, Port, TlsAcceptor,
 };
+
+pub(crate) mod cert_folder;
+pub(crate) mod key_rotation;
 
 /// The TLS data of one server.
 #[derive(Clone)]
@@ -95,7 +98,7 @@ impl Security {
         let told = || Secure {
             certificate: certificate.into(),
             authority: self.authorities.oldest().to_string().into(),
-            token_key: is_only.then(|| key::text(secrets).into()),
+            token_key: is_only.then(|| token_key::text(secrets).into()),
         };
         let secure = self.speaks_tls.then(told);
         let mut keyring = Keyring::new(secrets, named.to_string().into(), secure);

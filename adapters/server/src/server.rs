@@ -1,32 +1,28 @@
 //! A running server, which connects all parts.
 
-use crate::boot;
-use crate::find;
-use crate::first::{self, BootstrapListeners};
-use crate::given::{self, CertificateFolder};
-use crate::key;
-use crate::log::FileLog;
-use crate::members_file;
-use crate::messages;
+use crate::console::stderr_writer;
+use crate::data_dir::file_log::FileLog;
+use crate::data_dir::{disk_usage, members_file, open};
+use crate::first_start::{self, BootstrapListeners};
+use crate::http_thread::{Serving, Web};
 use crate::notify::{self, Reporter};
-use crate::room;
-use crate::rotation::{self, Rotation};
+use crate::peer_silence::TimedMesh;
 use crate::security::Security;
+use crate::security::cert_folder::{self, CertificateFolder};
+use crate::security::key_rotation::{self, Rotation};
 use crate::settings::{ClusterSource, Join, Settings};
-use crate::silence::TimedMesh;
-use crate::web::{Serving, Web};
+use crate::{discovery, token_key};
 use prometheus::Registry;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::pin::Pin;
+use tenure_core::base::ids::{Ballot, Boot, Fence, NodeId, Seed, Slot};
+use tenure_core::base::level::Level;
+use tenure_core::base::values::Address;
 use tenure_core::config::{Config, Shared};
-use tenure_core::ids::{Ballot, Boot, Fence, NodeId, Seed, Slot};
-use tenure_core::machine::level::Level;
-use tenure_core::node;
-use tenure_core::node::{Node, Secrets};
+use tenure_core::node::{self, Node, Secrets};
 use tenure_core::replica::record::Recovered;
-use tenure_core::values::Address;
 use tenure_core::wire::peer::PeerHandshake;
 use tenure_disk::{Counting, Disk, Owner, SnapshotFiles};
 use tenure_host::metrics::shown;
@@ -36,7 +32,7 @@ use tenure_rt::connection_limit::ConnectionLimit;
 use tenure_rt::net::{Dialer, Listener, is_local, resolve};
 use tenure_rt::sync::watch;
 use tenure_rt::tls::{Given, IssueError, Port};
-use tenure_rt::{clock, descriptors, select, spawn};
+use tenure_rt::{clock, open_file_limit, select, spawn};
 use tenure_tcp::{Contacts, Finder, Mesh, StorePeers, native};
 
 pub use error::StartError;
@@ -88,14 +84,14 @@ impl Server {
     }
 
     async fn open(settings: &Settings, report: &Reporter) -> Result<Self, StartError> {
-        let [for_natives, for_http] = places(descriptors::raise())?;
+        let [for_natives, for_http] = places(open_file_limit::raise())?;
         // Listen first, so that a second server on the same machine fails before it touches any
         // data.
         let listening = Listening::begin(settings).await?;
         let (listening, early, owner) = first_start(settings, listening, report).await?;
         let seed = Seed::new(getrandom::u64().map_err(io::Error::from)?);
-        let (disk, keeper, recovered, restored) = boot::open(&settings.data, owner, seed)?;
-        let secrets = key::load(&settings.token_key)?;
+        let (disk, keeper, recovered, restored) = open::open(&settings.data, owner, seed)?;
+        let secrets = token_key::load(&settings.token_key)?;
         let (listening, security) = listening.secured(early, &secrets, settings)?;
 
         let (sender, inbox) = NodeSender::new();
@@ -201,7 +197,7 @@ impl Server {
         Box::pin(async move {
             let ended = self.host.run().await;
             if let Err(HostError::Superseded(by)) = &ended {
-                first::mark_superseded(&self.data, *by);
+                first_start::mark_superseded(&self.data, *by);
             }
             self.web.end().await;
             ended
@@ -236,9 +232,9 @@ async fn first_start(
     listening: Listening,
     report: &Reporter,
 ) -> Result<(Listening, Option<Security>, Owner), StartError> {
-    key::make_for_new_cluster(settings)?;
+    token_key::make_for_new_cluster(settings)?;
     let secure = |secrets| listening.security(&secrets, settings);
-    let early = first::known_key(settings)?.map(secure).transpose()?;
+    let early = first_start::known_key(settings)?.map(secure).transpose()?;
     let listening = match early.is_some() || !listening.has_tls {
         true => listening.greeting(early.as_ref()),
         false => listening,
@@ -246,7 +242,7 @@ async fn first_start(
     let dialer = early.as_ref().map_or(Dialer::PLAIN, Security::dialer);
     let founds = report.founds(listening.web.waits().subscribe());
     let owner = select! { biased;
-        owner = first::owner(settings, listening.lobby(dialer)) => owner?,
+        owner = first_start::owner(settings, listening.lobby(dialer)) => owner?,
         never = founds => match never {},
     };
     report.reads();
@@ -282,7 +278,7 @@ async fn check_key(
     config: &Config,
     (secrets, security): (&Secrets, &Security),
 ) -> Result<(), StartError> {
-    if rotation::missed_steps(config, secrets, &security.dialer()).await {
+    if key_rotation::missed_steps(config, secrets, &security.dialer()).await {
         return Err(StartError::OldKey(settings.token_key.path().to_owned()));
     }
     Ok(())
@@ -291,10 +287,10 @@ async fn check_key(
 /// The metrics for Prometheus, including those that the host measures.
 fn registry(settings: &Settings, sender: &NodeSender, given: &Given) -> (Registry, Metrics) {
     let registry = Registry::new();
-    room::show(&registry, settings.data.clone());
-    shown(&registry, Ok(messages::LEFT_OUT.clone()));
+    disk_usage::show(&registry, settings.data.clone());
+    shown(&registry, Ok(stderr_writer::LEFT_OUT.clone()));
     shown(&registry, Ok(notify::POSTED.clone()));
-    given::show_end(&registry, given.clone());
+    cert_folder::show_end(&registry, given.clone());
     sender.refused().show(&registry);
     let metrics = Metrics::new(&registry);
     (registry, metrics)
@@ -311,14 +307,14 @@ fn find_members(
     if let ClusterSource::Join(Join { addresses, .. }) = &settings.origin {
         for name in addresses.iter().filter(|_| !is_new) {
             let at = (dialer.clone(), name.clone());
-            drop(spawn(first::watch_for_successor(
+            drop(spawn(first_start::watch_for_successor(
                 at,
                 finder.clone(),
                 status.clone(),
             )));
         }
         let at = (dialer, addresses.clone());
-        drop(spawn(find::members(at, finder, status)));
+        drop(spawn(discovery::members(at, finder, status)));
     }
 }
 

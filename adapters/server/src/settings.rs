@@ -22,18 +22,18 @@ use std::fmt::Display;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use tenure_core::base::hash::{hash64, hash64_after};
+use tenure_core::base::ids::{ClusterId, NodeId};
+use tenure_core::base::values::{self, Address, PathError, bare, check_path};
 use tenure_core::config::{Config, Member};
-use tenure_core::hash::{hash64, hash64_after};
-use tenure_core::ids::{ClusterId, NodeId};
-use tenure_core::values::{self, Address, PathError, bare, check_path};
 
-mod hint;
-mod names;
-mod origin;
+mod cluster_source;
+mod host_names;
+mod toml_hint;
 mod webhook;
 
-pub use names::host_name;
-pub use origin::{ClusterSource, Join, JoinCredential, TokenKey};
+pub use cluster_source::{ClusterSource, Join, JoinCredential, TokenKey};
+pub use host_names::host_name;
 pub use webhook::Webhook;
 
 /// The default HTTP port of a development server. The port for native clients is one higher, and
@@ -563,7 +563,7 @@ fn parse_error(error: &toml::de::Error, text: &str, path: &Path) -> SettingsErro
     if let Some(at) = message.find("expected a table `[notify]`") {
         message.drain(..at); // the value, a URL that may have a secret
     }
-    if let Some(hint) = hint::of(&message, text, start) {
+    if let Some(hint) = toml_hint::of(&message, text, start) {
         message += &format!("; {hint}");
     }
     let line = before.matches('\n').count() + 1;

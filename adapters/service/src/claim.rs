@@ -2,9 +2,9 @@
 
 use crate::error::Error;
 use std::time::Duration;
-use tenure_core::limits::TTL_MS_DEFAULT;
-use tenure_core::machine::command::{Life, Mode};
-use tenure_core::machine::key::Key;
+use tenure_core::base::limits::TTL_MS_DEFAULT;
+use tenure_core::protocol::command::{Life, Mode};
+use tenure_core::protocol::key::Key;
 use tenure_rt::clock::millis;
 
 /// A request for a lock. By default it is exclusive, leased for 30 s, and does not wait.

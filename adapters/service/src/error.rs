@@ -1,8 +1,7 @@
 //! The errors, which are the same for all implementations.
 
 use crate::views::Holder;
-use tenure_core::wire::codes;
-use tenure_core::wire::codes::{Code, Outcome};
+use tenure_core::wire::codes::{self, Code, Outcome};
 
 /// Why a call failed.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]

@@ -51,8 +51,8 @@ pub use http::Http;
 #[cfg(feature = "native")]
 pub use native::Native;
 
-pub use tenure_core::ids::{Fence, TicketId};
-pub use tenure_core::machine::command::{Life, Mode};
-pub use tenure_core::machine::key::Key;
+pub use tenure_core::base::ids::{Fence, TicketId};
+pub use tenure_core::base::token::{PrivateKey, PublicKey, TokenText};
 pub use tenure_core::node::input::{Proof, Token, Verify};
-pub use tenure_core::token::{PrivateKey, PublicKey, TokenText};
+pub use tenure_core::protocol::command::{Life, Mode};
+pub use tenure_core::protocol::key::Key;

@@ -6,12 +6,11 @@ use crate::service::LockService;
 use crate::views::{Held, Holder, Lock, Verdict};
 use std::time::Duration;
 use tenure_client::{Client, Error as ClientError, Failed, Options};
-use tenure_core::machine::command::Life;
-use tenure_core::machine::key::Key;
 use tenure_core::node::input::Verify;
+use tenure_core::protocol::command::Life;
+use tenure_core::protocol::key::Key;
 use tenure_core::query::Scope;
-use tenure_core::wire::codes;
-use tenure_core::wire::codes::Outcome;
+use tenure_core::wire::codes::{self, Outcome};
 
 /// A cluster, through the async client, which retries at other servers.
 #[derive(Clone, Debug)]

@@ -5,8 +5,8 @@ use crate::error::Error;
 use crate::views::{Held, Lock, Verdict};
 use std::future::Future;
 use std::time::Duration;
-use tenure_core::machine::key::Key;
 use tenure_core::node::input::Verify;
+use tenure_core::protocol::key::Key;
 
 /// A lock service.
 ///

@@ -1,13 +1,13 @@
 //! The results of the trait's methods.
 
 use std::time::Duration;
-use tenure_core::ids::{Fence, TicketId};
-use tenure_core::machine::answer::Blocker;
-use tenure_core::machine::command::{Life, Mode};
-use tenure_core::machine::key::Key;
+use tenure_core::base::ids::{Fence, TicketId};
+use tenure_core::base::token::TokenText;
 use tenure_core::node::input::{Proof, Verify};
+use tenure_core::protocol::answer::Blocker;
+use tenure_core::protocol::command::{Life, Mode};
+use tenure_core::protocol::key::Key;
 use tenure_core::query;
-use tenure_core::token::TokenText;
 
 /// A lock that the caller holds.
 #[derive(Clone, Debug, Eq, PartialEq)]

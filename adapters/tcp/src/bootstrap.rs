@@ -1,21 +1,21 @@
 //! Founds a cluster with the other servers of a list. Servers with empty data directories ask each
-//! other for their state until all agree (`tenure_core::bootstrap`). At this point there are no peer
+//! other for their state until all agree (`tenure_core::config::bootstrap`). At this point there are no peer
 //! connections and no node yet.
 
-use crate::link::{self, First, LinkError};
-use crate::unidentified::UnidentifiedConnections;
+use crate::peer_link::{self, First, LinkError};
+use crate::unidentified_limit::UnidentifiedConnections;
 use bytes::BytesMut;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::io;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use tenure_core::bootstrap::{
+use tenure_core::base::ids::{Incarnation, NodeId};
+use tenure_core::base::time::HostTime;
+use tenure_core::config::Config;
+use tenure_core::config::bootstrap::{
     Bootstrap, BootstrapMessage, BootstrapRecord, BootstrapStage, BootstrapStep, Founders, Obstacle,
 };
-use tenure_core::config::Config;
-use tenure_core::ids::{Incarnation, NodeId};
-use tenure_core::time::HostTime;
 use tenure_core::wire::peer::HelloRefusal;
 use tenure_rt::net::{Dialer, Incoming, Listener};
 use tenure_rt::sync::{Notify, watch};
@@ -214,7 +214,7 @@ impl BootstrapState {
     async fn answer(&self, incoming: Incoming) -> Result<(), LinkError> {
         let mut stream = incoming.greet().await?;
         let mut input = BytesMut::new();
-        match link::hear_first(&mut stream, &mut input).await? {
+        match peer_link::hear_first(&mut stream, &mut input).await? {
             // The caller has a cluster already. If this server belongs to it, the next question
             // will show that.
             First::Hello(_) => self.news.notify_one(),
@@ -224,7 +224,7 @@ impl BootstrapState {
                     bootstrap.hear(&request);
                     bootstrap.message(request.node)
                 };
-                link::send_bootstrap(&mut stream, ours).await?;
+                peer_link::send_bootstrap(&mut stream, ours).await?;
                 if self.is_news(request) {
                     self.news.notify_one();
                 }
@@ -249,10 +249,10 @@ async fn ask(
     address: String,
     request: BootstrapMessage,
 ) -> Result<BootstrapMessage, LinkError> {
-    let mut stream = link::dial(&dialer, &address).await?;
-    link::send_bootstrap(&mut stream, request).await?;
+    let mut stream = peer_link::dial(&dialer, &address).await?;
+    peer_link::send_bootstrap(&mut stream, request).await?;
     let mut input = BytesMut::new();
-    match link::hear_first(&mut stream, &mut input).await? {
+    match peer_link::hear_first(&mut stream, &mut input).await? {
         First::Bootstrap(message) => Ok(message),
         First::Hello(_) => Err(LinkError::Order),
     }

@@ -5,10 +5,10 @@
 //! - [`native`][]: serves clients of the native protocol.
 
 pub mod bootstrap;
-mod link;
 pub mod mesh;
 pub mod native;
-mod unidentified;
+mod peer_link;
+mod unidentified_limit;
 
 pub use bootstrap::{BootstrapError, found};
 pub use mesh::{Contacts, Finder, Mesh, StorePeers};

@@ -3,17 +3,17 @@
 //! if none has come for a while: it may have been removed, and must learn that. The connections
 //! follow the members of the shared configuration.
 
-use crate::link::{self, First, LinkError};
-use crate::unidentified::UnidentifiedConnections;
+use crate::peer_link::{self, First, LinkError};
+use crate::unidentified_limit::UnidentifiedConnections;
 use bytes::BytesMut;
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
-use tenure_core::bootstrap::BootstrapMessage;
+use tenure_core::base::ids::{ClusterId, NodeId};
 use tenure_core::config::Config;
-use tenure_core::ids::{ClusterId, NodeId};
+use tenure_core::config::bootstrap::BootstrapMessage;
 use tenure_core::replica::message::Message;
 use tenure_core::wire::peer::{self, Body, Header, Hello, HelloRefusal, PeerHandshake};
 use tenure_host::metrics::ConnectionRefusal;
@@ -157,7 +157,7 @@ impl Peers for Mesh {
         };
         // A message that does not fit is dropped, as a network would do. The core repeats every
         // message that matters.
-        let put = |out: &mut _| link::put(&peer::encode_message(&link.header, message), out);
+        let put = |out: &mut _| peer_link::put(&peer::encode_message(&link.header, message), out);
         if link.writer.say(put) && !self.touched.contains(&to) {
             self.touched.push(to);
         }
@@ -265,7 +265,7 @@ impl MeshState {
         let stream = incoming.greet().await;
         let mut stream = stream.map_err(|error| (None, error.into()))?;
         let mut input = BytesMut::new();
-        let heard = link::hear_first(&mut stream, &mut input).await;
+        let heard = peer_link::hear_first(&mut stream, &mut input).await;
         let hello = match heard.map_err(|error| (None, error))? {
             First::Hello(hello) => hello,
             First::Bootstrap(message) => {
@@ -282,7 +282,7 @@ impl MeshState {
             Err(refusal) => Body::Refused(refusal),
         };
         let header = ours.header();
-        let said = link::say(&mut stream, &header, &message).await;
+        let said = peer_link::say(&mut stream, &header, &message).await;
         said.map_err(known)?;
         admitted.map_err(|refusal| known(LinkError::Refused(refusal)))?;
         Ok(Met {
@@ -302,11 +302,11 @@ impl MeshState {
         };
         match answer {
             Ok(ours) => {
-                let said = link::send_bootstrap(stream, ours).await;
+                let said = peer_link::send_bootstrap(stream, ours).await;
                 said.err().unwrap_or(LinkError::Closed)
             }
             Err(refusal) => {
-                let said = link::say(stream, &ours, &Body::Refused(refusal)).await;
+                let said = peer_link::say(stream, &ours, &Body::Refused(refusal)).await;
                 said.err().unwrap_or(LinkError::Refused(refusal))
             }
         }
@@ -360,12 +360,12 @@ impl MeshState {
     }
 
     async fn greet_called(self: &Arc<Self>, peer: NodeId, address: &str) -> Result<Met, LinkError> {
-        let mut stream = link::dial(&self.dialer, address).await?;
+        let mut stream = peer_link::dial(&self.dialer, address).await?;
         let ours = self.admission().hello(peer);
         let header = ours.header();
-        link::say(&mut stream, &header, &Body::Hello(ours)).await?;
+        peer_link::say(&mut stream, &header, &Body::Hello(ours)).await?;
         let mut input = BytesMut::new();
-        let heard = link::hear_first(&mut stream, &mut input).await;
+        let heard = peer_link::hear_first(&mut stream, &mut input).await;
         let heard = heard.map_err(|error| self.identify_refuser(peer, address, error));
         let First::Hello(hello) = heard? else {
             return Err(LinkError::Order);
@@ -376,7 +376,7 @@ impl MeshState {
             admitted = Err(HelloRefusal::NotMe { expected, found });
         }
         if let Err(refusal) = admitted {
-            link::say(&mut stream, &header, &Body::Refused(refusal)).await?;
+            peer_link::say(&mut stream, &header, &Body::Refused(refusal)).await?;
             return Err(LinkError::Refused(refusal));
         }
         Ok(Met {
@@ -462,7 +462,7 @@ impl MeshState {
         tracing::info!(%peer, "connected");
         lock(&self.refusals).forget(peer);
         loop {
-            let message = link::hear_message(reader, &mut input, &hello).await?;
+            let message = peer_link::hear_message(reader, &mut input, &hello).await?;
             self.sender.said(peer, hello.boot, message).await?;
         }
     }

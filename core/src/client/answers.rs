@@ -2,16 +2,15 @@
 
 use super::pending::{PendingRequest, Purpose};
 use super::{CallId, Client, Failed, Loss, Output};
-use crate::ids::RequestId;
-use crate::limits::DEDUPE_MS;
-use crate::machine::answer::{Answer, Grant};
-use crate::machine::command;
+use crate::base::ids::RequestId;
+use crate::base::limits::DEDUPE_MS;
+use crate::base::time::HostTime;
+use crate::base::token::SessionText;
 use crate::node::input::{Ask, Proof, Token};
-use crate::time::HostTime;
-use crate::token::SessionText;
+use crate::protocol::answer::{Answer, Grant};
+use crate::protocol::command;
 use crate::wire::client::{AnswerError, Rejection, ServerMessage};
-use crate::wire::codes;
-use crate::wire::codes::Outcome;
+use crate::wire::codes::{self, Outcome};
 use alloc::string::ToString;
 use alloc::vec::Vec;
 use core::time::Duration;

@@ -5,15 +5,15 @@ use super::pending::{PendingRequest, Purpose, Terms};
 use super::{
     CALLS_MAX, CallId, Client, Failed, HOLDS_MAX, Loss, Output, OwnGrant, PENDING_MAX, Want,
 };
-use crate::ids::{RequestId, TicketId};
-use crate::limits::{
+use crate::base::ids::{RequestId, TicketId};
+use crate::base::limits::{
     HOLDER_BYTES_MAX, ITEM_BYTES_MAX, KEY_BYTES_MAX, LOCK_DELAY_MS_MAX, PRIORITY_MAX,
     REASON_BYTES_MAX, VALUE_BYTES_MAX,
 };
-use crate::machine::command::{self, Acquire, Force, Kill};
-use crate::machine::parts::Parts;
+use crate::base::time::HostTime;
 use crate::node::input::{Ask, Convert, Proof, Query, Timing};
-use crate::time::HostTime;
+use crate::protocol::command::{self, Acquire, Force, Kill};
+use crate::protocol::lock_set::Parts;
 use crate::wire::client::Rejection;
 use alloc::boxed::Box;
 use alloc::vec::Vec;

@@ -2,9 +2,9 @@
 
 use super::pending::{PendingRequest, Purpose};
 use super::{Client, LinkId, Output};
-use crate::ids::RequestId;
-use crate::time::HostTime;
-use crate::token::ApiKey;
+use crate::base::ids::RequestId;
+use crate::base::time::HostTime;
+use crate::base::token::ApiKey;
 use core::time::Duration;
 
 /// How long making a connection may take, and then how long the server may take to send its hello.

@@ -1,15 +1,14 @@
 //! A request without an answer, and what may have become of it.
 
 use super::{CallId, Failed, OwnGrant};
-use crate::ids::{Fence, RequestId, RequestSeq, SessionId, Slot, TicketId};
-use crate::limits::KEY_RETRY_MAX;
-use crate::machine::command;
-use crate::machine::parts::Parts;
+use crate::base::ids::{Fence, RequestId, RequestSeq, SessionId, Slot, TicketId};
+use crate::base::limits::KEY_RETRY_MAX;
+use crate::base::time::HostTime;
 use crate::node::input::Ask;
-use crate::time::HostTime;
+use crate::protocol::command;
+use crate::protocol::lock_set::Parts;
 use crate::wire::client::Rejection;
-use crate::wire::codes;
-use crate::wire::codes::Outcome;
+use crate::wire::codes::{self, Outcome};
 use alloc::boxed::Box;
 use core::time::Duration;
 

@@ -2,13 +2,13 @@
 
 use super::link::Phase;
 use super::pending::Purpose;
-use super::{Client, Loss, Output, belief};
-use crate::ids::{Fence, RequestId, RequestSeq, SessionId};
-use crate::machine::answer::Taken;
+use super::{Client, Loss, Output, lease_validity};
+use crate::base::ids::{Fence, RequestId, RequestSeq, SessionId};
+use crate::base::time::HostTime;
+use crate::base::token::SessionText;
 use crate::node::input::{Ask, Token};
+use crate::protocol::answer::Taken;
 use crate::query::SessionContents;
-use crate::time::HostTime;
-use crate::token::SessionText;
 use crate::wire::client::Rejection;
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -83,7 +83,7 @@ struct ConnectionDeadline {
 
 impl ConnectionDeadline {
     fn heard(&mut self, sent: HostTime) {
-        self.until = self.until.max(belief::until(sent, self.grace));
+        self.until = self.until.max(lease_validity::until(sent, self.grace));
     }
 }
 
@@ -154,12 +154,12 @@ impl Client {
         };
         let left = Duration::from_millis(of.remaining_ms);
         open.ttl = Duration::from_millis(of.ttl_ms);
-        open.until = open.until.max(belief::until(sent, left));
+        open.until = open.until.max(lease_validity::until(sent, left));
         if let (None, Some(grace_ms)) = (&open.near, of.grace_ms) {
             let grace = Duration::from_millis(grace_ms.into());
             open.near = Some(ConnectionDeadline {
                 grace,
-                until: belief::until(sent, grace.min(left)),
+                until: lease_validity::until(sent, grace.min(left)),
                 attached: false,
             });
         }
@@ -203,7 +203,7 @@ impl Client {
             .map(Duration::from_millis)
             .map(|grace| ConnectionDeadline {
                 grace,
-                until: belief::until(sent, grace),
+                until: lease_validity::until(sent, grace),
                 attached: false,
             });
         // An earlier connection may have opened it, so a keep-alive must tie it to this one.
@@ -214,7 +214,7 @@ impl Client {
         };
         self.session.open = Some(LiveSession {
             ttl,
-            until: belief::until(sent, ttl),
+            until: lease_validity::until(sent, ttl),
             near,
             keep_at,
             ..LiveSession::found(of)
@@ -240,7 +240,7 @@ impl Client {
         let ttl = Duration::from_millis(ttl_ms);
         open.ttl = ttl;
         // The new deadline may be earlier, if the servers consider the connection lost.
-        open.until = belief::until(sent, ttl);
+        open.until = lease_validity::until(sent, ttl);
         if let Some(near) = &mut open.near {
             near.attached = true;
             near.heard(sent);
@@ -248,7 +248,7 @@ impl Client {
         open.keep_at = sent.plus(ttl / 3).max(self.now);
         let last = |taken: &Taken| {
             let left = Duration::from_millis(taken.remaining_ms);
-            (taken.fence, belief::until(sent, left))
+            (taken.fence, lease_validity::until(sent, left))
         };
         open.taken = taken.iter().map(last).collect();
         let keep_at = open.keep_at;

@@ -1,36 +1,33 @@
 //! What a client may rely on, and what it does when servers die, do not answer, or refuse.
 
 use super::*;
+use crate::base::ids::{NodeId, SessionId, Slot, TicketId, ZoneId};
+use crate::base::time::ClusterTime;
 use crate::config::{Change, Config, Member, Policy, Principal};
-use crate::ids::{NodeId, SessionId, Slot, TicketId, ZoneId};
-use crate::machine::answer::{Answer, Grant, Refusal, Taken};
-use crate::machine::command;
-use crate::machine::command::{Life, Mode};
-use crate::machine::key::Key;
-use crate::machine::parts::Parts;
-use crate::node::input::Proof;
-use crate::node::input::{Request, Token};
+use crate::node::input::{Proof, Request, Token};
 use crate::node::output::{Failure, Reply};
-use crate::time::ClusterTime;
+use crate::protocol::answer::{Answer, Grant, Refusal, Taken};
+use crate::protocol::command::{self, Life, Mode};
+use crate::protocol::key::Key;
+use crate::protocol::lock_set::Parts;
 use crate::wire::client::{Asked, ServerConnection};
 use alloc::boxed::Box;
-use alloc::format;
-use alloc::vec;
+use alloc::{format, vec};
 
-mod attached;
-mod beliefs;
-mod checked;
+mod background_cleanup;
+mod connection_locks;
 mod convert;
-mod doubt;
-mod elsewhere;
-mod late;
-mod later;
-mod nearest;
+mod deadlines;
+mod failover;
+mod in_doubt;
+mod lease_validity;
+mod nearest_server;
+mod newer_servers;
+mod recheck;
 mod reenter;
 mod resume;
 mod retries;
 mod revoked;
-mod settle;
 
 fn config() -> Config {
     let member = Member {

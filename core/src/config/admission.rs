@@ -2,8 +2,8 @@
 //! required. A member receives the token key.
 
 use super::{Change, ChangeConflict, Role, Shared};
-use crate::ids::NodeId;
-use crate::time::ClusterTime;
+use crate::base::ids::NodeId;
+use crate::base::time::ClusterTime;
 use core::time::Duration;
 use serde::{Deserialize, Serialize};
 

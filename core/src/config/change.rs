@@ -4,11 +4,11 @@ use super::{
     Access, Admission, ConfigVersion, Enforcement, KeyHash, Member, Membership, PlannedRole,
     Policy, Quota, Right, Role, Rule, Shared, Zone, codec,
 };
-use crate::ids::{ChangeId, NodeId, Slot, ZoneId};
-use crate::limits::{
+use crate::base::ids::{ChangeId, NodeId, Slot, ZoneId};
+use crate::base::limits::{
     CONFIG_BYTES_MAX, CONFIG_HISTORY_BYTES, CONFIG_HISTORY_MAX, INVITES_MAX, ZONES_MAX,
 };
-use crate::time::ClusterTime;
+use crate::base::time::ClusterTime;
 use alloc::string::String;
 use core::num::NonZeroU32;
 use core::time::Duration;

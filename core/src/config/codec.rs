@@ -22,8 +22,8 @@ use super::shared::{check_location, check_members, check_texts, check_zone_name}
 use super::{
     Access, AppliedChange, Change, ConfigError, Invite, Member, Policy, Right, Rights, Shared, Zone,
 };
-use crate::ids::{ChangeId, ClusterId, Epoch, NodeId, Slot, ZoneId};
-use crate::limits::{
+use crate::base::ids::{ChangeId, ClusterId, Epoch, NodeId, Slot, ZoneId};
+use crate::base::limits::{
     API_KEY_MS_MAX, CONFIG_BYTES_MAX, CONFIG_HISTORY_MAX, HOLDER_BYTES_MAX, INVITE_MS_MAX,
     INVITES_MAX, MEMBERS_MAX, ZONES_MAX,
 };

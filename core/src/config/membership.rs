@@ -8,8 +8,8 @@
 
 use super::codec::{bytes_of, take};
 use super::{ChangeConflict, FormError, Member, Shared};
-use crate::ids::{Epoch, NodeId, Slot};
-use crate::limits::MEMBERS_MAX;
+use crate::base::ids::{Epoch, NodeId, Slot};
+use crate::base::limits::MEMBERS_MAX;
 use alloc::vec::Vec;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};

@@ -5,30 +5,30 @@
 //! single rule would show what it allows.
 
 use super::ChangeConflict;
-use crate::ids::ZoneId;
-use crate::limits::{API_KEYS_MAX, LOCK_PATTERN_BYTES_MAX, PRINCIPAL_BYTES_MAX, RULES_MAX};
-use crate::pairs::{QUEUE_NAME, RawPair};
-use crate::time::ClusterTime;
-use crate::values::keyword;
+use crate::base::ids::ZoneId;
+use crate::base::limits::{API_KEYS_MAX, LOCK_PATTERN_BYTES_MAX, PRINCIPAL_BYTES_MAX, RULES_MAX};
+use crate::base::name_pairs::{QUEUE_NAME, RawPair};
+use crate::base::time::ClusterTime;
+use crate::base::values::keyword;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 use serde::{Deserialize, Serialize};
 
-mod behalf;
-mod command;
-mod ends;
+mod delegation;
+mod grant_hint;
+mod key_expiry;
 mod principal;
 mod quota;
-mod reach;
+mod scope;
 
-pub use behalf::Identity;
-pub(crate) use behalf::service_of;
-pub(crate) use command::command;
+pub use delegation::Identity;
+pub(crate) use delegation::service_of;
+pub(crate) use grant_hint::command;
 pub use principal::{KeyHash, Principal, Unauthenticated, User};
 pub(crate) use quota::UserLimits;
 pub use quota::UserQuota;
-pub use reach::Reach;
+pub use scope::Reach;
 
 /// Names of clients that do not authenticate as a user. No user with an API key can have one of
 /// them.

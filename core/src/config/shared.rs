@@ -4,13 +4,13 @@ use super::admission::UsedInvite;
 use super::change::{AppliedChange, Invite};
 use super::rights::Rights;
 use super::{ConfigError, ConfigVersion, Member, Role, codec};
-use crate::hash::{hash64, hash64_after};
-use crate::ids::{ChangeId, ClusterId, Epoch, NodeId, Slot, ZoneId};
-use crate::limits::{
+use crate::base::hash::{hash64, hash64_after};
+use crate::base::ids::{ChangeId, ClusterId, Epoch, NodeId, Slot, ZoneId};
+use crate::base::limits::{
     ADDRESS_BYTES_MAX, CONFIG_HISTORY_MAX, LOCATION_BYTES_MAX, MEMBERS_MAX, ZONE_NAME_BYTES_MAX,
 };
-use crate::time::ClusterTime;
-use crate::values::keyword;
+use crate::base::time::ClusterTime;
+use crate::base::values::keyword;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -21,7 +21,7 @@ use serde::{Deserialize, Serialize};
 const DEFAULT_ZONE: &str = "default";
 
 // The order of the fields is their order in the encoded configuration: see `config/codec.rs`.
-/// The limits of a zone. Where a field is none, only the limits of `limits.rs` apply.
+/// The limits of a zone. Where a field is none, only the limits of `base/limits.rs` apply.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq, Serialize, Deserialize)]
 pub struct Quota {
     /// The maximum number of grants and tickets together.

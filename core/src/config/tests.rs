@@ -1,9 +1,9 @@
 //! Every configuration that can be constructed is valid.
 
 use super::*;
-use crate::ids::{Slot, ZoneId};
-use crate::limits::{ADDRESS_BYTES_MAX, CONFIG_HISTORY_MAX, LOCATION_BYTES_MAX, ZONES_MAX};
-use crate::time::ClusterTime;
+use crate::base::ids::{Slot, ZoneId};
+use crate::base::limits::{ADDRESS_BYTES_MAX, CONFIG_HISTORY_MAX, LOCATION_BYTES_MAX, ZONES_MAX};
+use crate::base::time::ClusterTime;
 use alloc::vec;
 use core::num::NonZeroU32;
 use proptest::prelude::*;

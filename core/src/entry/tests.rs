@@ -55,7 +55,7 @@ fn a_leaders_start_names_its_ballot() {
 /// With such a start in the log, all later leaders would count as earlier ones.
 #[test]
 fn a_start_whose_ballot_has_no_next_is_refused() {
-    let last = crate::ids::COUNTED_BELOW - 1;
+    let last = crate::base::ids::COUNTED_BELOW - 1;
     let start = |epoch, round| {
         let ballot = Ballot {
             epoch: Epoch::new(epoch),

@@ -1,15 +1,20 @@
 //! Ends what is due, in bounded pieces (rule 42).
 
 use super::Machine;
-use super::answer::Event;
-use super::state::{Ending, Grant, Request, Session, Ticket};
-use super::table::Ref;
-use super::timers::Timers;
+use super::store::records::{Ending, Grant, Request, Session, Ticket};
 use super::work_queue::Item;
-use crate::ids::ZoneId;
-use crate::time::ClusterTime;
+use crate::base::ids::ZoneId;
+use crate::base::time::ClusterTime;
+use crate::collections::table::Ref;
+use crate::collections::timers::Timers;
+use crate::protocol::answer::Event;
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
+
+pub(super) mod before_command;
+pub(super) mod budget;
+pub(super) mod budget_sharing;
+pub(super) mod deferred_work;
 
 /// A record whose time has ended. If several end at the same time, they are handled in this order.
 #[derive(Clone, Copy, Debug)]

@@ -5,32 +5,29 @@
 //! (`indirect.rs`). So permits expire, survive restarts and are counted by the code for locks, and
 //! a grant stays counted where it was if the rules change.
 
-use super::Machine;
-use super::answer::{Answer, Event, Refusal, Table as Limited};
-use super::command::Mode;
-use super::hold::Wanted;
-use super::key::{Key, KeyKind, LIMIT_NAME, LIMITS_NAME, Value, check_name, text_in};
-use super::parts::Part;
-use super::queue_key::QueueKey;
-use super::state::{Lock, Ticket};
+use super::lock::grant::Wanted;
 use super::store::Scope;
-use super::table::Ref;
-use super::u64_of;
-use crate::hash::hash64;
-use crate::ids::ZoneId;
-use crate::limits::PERMITS_MAX;
-use crate::pairs::RawPair;
+use super::store::queue_key::QueueKey;
+use super::store::records::{Lock, Ticket};
+use super::{Machine, u64_of};
+use crate::base::hash::hash64;
+use crate::base::ids::ZoneId;
+use crate::base::limits::PERMITS_MAX;
+use crate::base::name_pairs::RawPair;
+use crate::collections::table::Ref;
+use crate::protocol::answer::{Answer, Event, LimitFull, Refusal, Table as Limited};
+use crate::protocol::command::Mode;
+use crate::protocol::key::{Key, KeyKind, LIMIT_NAME, text_in};
+use crate::protocol::limit_group::Group;
+use crate::protocol::lock_set::Part;
 use alloc::boxed::Box;
 use alloc::string::ToString;
 use alloc::vec::Vec;
-use core::fmt;
 
-mod group;
 mod review;
 mod usage;
 mod view;
 
-pub use group::Group;
 pub(super) use review::{Review, Reviews};
 pub(crate) use usage::LimitUse;
 pub use view::LimitView;
@@ -79,59 +76,6 @@ pub(super) fn hash_of_limit(name: &str) -> u64 {
 /// That hash for the limit of a counter.
 pub(super) fn hash_of_counted(counter: &[u8]) -> u64 {
     hash_of_limit(text_in(counter, LIMIT_NAME))
-}
-
-/// Checks the name of a limit, or of an override as `LIMIT/OVERRIDE`.
-pub(crate) fn check_limit_name(name: &str) -> Result<(), &'static str> {
-    name.splitn(2, '/').try_for_each(check_name)
-}
-
-pub(super) fn check_limit(name: &str, group: &Group, max: Option<u32>) -> Result<(), &'static str> {
-    if max > Some(PERMITS_MAX) {
-        return Err("the maximum must be from 0 to 2^30");
-    }
-    check_limit_name(name).and(group.check())
-}
-
-impl Key {
-    /// The number of permits that a claim for limits takes of each counter.
-    pub(crate) fn permits(&self) -> Option<u32> {
-        let Value::U32(permits) = self.value(LIMITS_NAME)? else {
-            return None;
-        };
-        (1..=PERMITS_MAX).contains(&permits).then_some(permits)
-    }
-}
-
-/// The limit that stops a claim.
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub struct LimitFull {
-    /// The counter: the limit's name, and the values that it counts.
-    pub counter: Key,
-    /// The limit's maximum.
-    pub max: u32,
-    /// The permits in use.
-    pub used: u64,
-}
-
-impl LimitFull {
-    /// The name of the limit, or of the override as `LIMIT/OVERRIDE`.
-    pub fn limit(&self) -> &str {
-        text_in(self.counter.as_bytes(), LIMIT_NAME)
-    }
-}
-
-impl fmt::Display for LimitFull {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (limit, max, used) = (self.limit(), self.max, self.used);
-        let values = self.counter.without(LIMIT_NAME);
-        let values = values.map(|key| key.to_string()).unwrap_or_default();
-        write!(f, "limit {limit} allows {max} at once for {values}")?;
-        if used == 0 && max > 0 {
-            return f.write_str("; the claim asks for more permits");
-        }
-        write!(f, "; in use: {used}")
-    }
 }
 
 impl Machine {

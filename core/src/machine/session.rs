@@ -1,18 +1,18 @@
 //! Sessions: a client's identity, valid on every server.
 
-use super::answer::{Answer, Event, Refusal, Table as Limited};
-use super::command::{Command, Operation};
-use super::connections::SessionConnections;
-use super::hold::millis;
-use super::level::Level;
-use super::operate::capped;
-use super::state::{Ending, Session, Work};
-use super::table::Ref;
+use super::delivery::session_connections::SessionConnections;
+use super::execute::capped;
+use super::lock::grant::millis;
+use super::store::records::{Ending, Session, Work};
 use super::{Machine, Origin};
+use crate::base::hash::hash64;
+use crate::base::ids::{RequestSeq, SessionId, ZoneId};
+use crate::base::level::Level;
+use crate::base::time::ClusterTime;
+use crate::collections::table::Ref;
 use crate::config::Access;
-use crate::hash::hash64;
-use crate::ids::{RequestSeq, SessionId, ZoneId};
-use crate::time::ClusterTime;
+use crate::protocol::answer::{Answer, Event, Refusal, Table as Limited};
+use crate::protocol::command::{Command, Operation};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use bytes::Bytes;

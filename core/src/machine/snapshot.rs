@@ -26,28 +26,29 @@
 //! before it is written, its table keeps the old copy until then.
 
 use super::{Form, Limits, Machine, u64_of};
+use crate::base::hash::{Stream64, hash64};
+use crate::base::ids::{Slot, SnapshotId};
 use crate::entry::Entry;
-use crate::hash::{Stream64, hash64};
-use crate::ids::{Slot, SnapshotId};
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use bytes::Bytes;
-use form::Writer;
+use primitives::Writer;
 use sections::{Section, TABLES};
 
-mod answers;
-mod form;
+pub(super) mod answer_codec;
+pub(super) mod from_backup;
 mod head;
-mod indirect;
-pub(super) mod kept;
+mod limits_and_items;
+mod primitives;
 mod rebuild;
 mod records;
 mod restore;
-mod searches;
+mod retry_outcomes;
+mod search_state;
 mod sections;
 mod sessions;
-mod stored;
 mod users;
+mod validate;
 
 pub use restore::{Restore, RestoreError};
 

@@ -17,7 +17,7 @@
 //! Each part dereferences to its main table, for reading only.
 
 use super::Machine;
-use super::table::Table;
+use crate::collections::table::Table;
 
 /// Lets a part be read as its main table, and names the tables that snapshots contain. Its other
 /// tables follow after a semicolon, so that their visits are counted.
@@ -50,16 +50,22 @@ macro_rules! tables {
 }
 
 mod grants;
+pub(super) mod holder_counts;
 mod items;
+mod limits;
 mod locks;
 mod metadata;
 mod per_zone;
+pub(super) mod queue_key;
+pub(super) mod queue_tree;
 mod queues;
+pub(crate) mod record_names;
+pub(super) mod records;
 mod requests;
-mod rules;
 mod sessions;
 mod tickets;
 mod users;
+pub(super) mod visit_counts;
 
 pub(super) use grants::Grants;
 #[cfg(test)]
@@ -68,11 +74,11 @@ pub(super) use items::{
     Channel, ChannelGroup, Cursor, Items, KindBits, KindId, Marks, Reopening, Room, Scope, Turn,
     Verdicts, Walk, WalkPosition, WorkQueue, WorkerKind, WorkerKinds,
 };
+pub(super) use limits::Rules;
 pub(super) use locks::Locks;
 pub(super) use metadata::Metadata;
 pub(super) use queues::Queues;
 pub(super) use requests::Requests;
-pub(super) use rules::Rules;
 pub(super) use sessions::Sessions;
 pub(super) use tickets::Tickets;
 pub(super) use users::Users;

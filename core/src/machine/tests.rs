@@ -1,57 +1,58 @@
 //! Tests of the machine's rules, and the helpers that they share.
 
-use super::command::{
+use super::*;
+use crate::base::ids::{Ballot, Boot, Epoch, RequestId, RequestSeq, Seed};
+use crate::base::limits::{GRACE, OFFER_MS};
+use crate::base::rng::Rng;
+use crate::protocol::answer::{Blocker, Grant as Granted, Loss, Taken};
+use crate::protocol::command::{
     Acquire, Cause, Client, Command, CommandId, Convert, Force, Kill, Life, Mode, Operation,
     Validity,
 };
-use super::key::Key;
-use super::parts::{Part, Parts};
-use super::*;
-use crate::ids::{Ballot, Boot, Epoch, RequestId, RequestSeq, Seed};
-use crate::limits::{GRACE, OFFER_MS};
-use crate::machine::tags::Tags;
-use crate::rng::Rng;
-use answer::{Blocker, Grant as Granted, Loss, Taken};
+use crate::protocol::key::Key;
+use crate::protocol::lock_set::{Part, Parts};
+use crate::protocol::log_codec;
+use crate::protocol::tags::Tags;
 use bytes::Bytes;
 use core::time::Duration;
 
-mod any;
-mod attach;
-mod callers;
-mod card;
-mod claims;
+mod any_of;
+mod budget_sharing;
 mod config;
 mod contended;
 mod convert;
 mod deadlock;
-mod delay;
+mod dedup;
 mod dry_run;
 mod expiry;
+mod expiry_before_command;
 mod first_release;
 mod force;
-mod forged;
-mod gate;
+mod forged_snapshots;
+mod from_backup;
+mod grants;
 mod history;
-mod hold;
 mod kill;
-mod limited;
+mod limit_claims;
+mod lock_delay;
+mod lock_sets;
+mod metadata;
+mod min_fence;
 mod modes;
-mod once;
+mod queue_order;
 mod quota;
 mod recheck;
 mod reenter;
 mod renewal;
 mod revoke;
+mod session_connections;
 mod sessions;
-mod settle;
-mod shares;
 mod snapshots;
-mod successor;
 mod transfer;
-mod turns;
-mod unheard;
+mod undelivered;
 mod users;
-mod wait;
+mod wait_queue;
+mod waiter_presence;
 mod witness;
 mod work_queues;
 mod workload;
@@ -113,7 +114,7 @@ impl World {
     }
 
     fn lead(&mut self, floor: Fence, level: Level) -> Vec<Event> {
-        let note = codec::encode_start(floor, level);
+        let note = log_codec::encode_start(floor, level);
         let by = Ballot::opening(Epoch::new(1)).above(NodeId::new(2));
         self.apply(&Entry::leader_start(by, self.stamp(), &note))
     }
@@ -154,7 +155,7 @@ impl World {
 
     fn encode(&mut self, validity: Validity, client: Client, operation: Operation) -> Bytes {
         self.seq += 1;
-        codec::encode(&Command {
+        log_codec::encode(&Command {
             zone: ZoneId::new(self.zone),
             principal: Bytes::from_static(self.principal.as_bytes()),
             client,
@@ -308,7 +309,7 @@ pub(super) fn claim(names: &[(&str, Mode)], wait_ms: u64) -> Operation {
 }
 
 pub(super) const LEASE: Life = Life::Lease { ttl_ms: 10_000 };
-pub(super) use super::command::Mode::{Exclusive, Shared};
+pub(super) use crate::protocol::command::Mode::{Exclusive, Shared};
 
 pub(super) fn lease(name: &str) -> Operation {
     acquire(name, Exclusive, LEASE, 0)
@@ -449,7 +450,7 @@ fn a_command_out_of_bounds_is_answered_and_changes_nothing() {
 #[test]
 fn a_forwarded_command_is_applied_once() {
     let mut world = World::new();
-    let command = codec::encode(&Command {
+    let command = log_codec::encode(&Command {
         validity: Validity::ALWAYS,
         zone: ZoneId::new(0),
         principal: Bytes::new(),

@@ -1,20 +1,32 @@
 //! Views of the state that need no command.
 
-use super::answer::Blocker;
-use super::command::{CommandId, Mode};
-use super::hold::millis;
-use super::key::{Key, is_reserved};
-use super::metadata::CardView;
-use super::parts::Parts;
-use super::state::{Grant, Hold, Lock, LockMetadata, QueueEntry, Ticket};
-use super::table::Ref;
-use super::{HolderSearches, Machine, order, u64_of};
-use crate::ids::{Fence, SessionId, TicketId, ZoneId};
-use crate::limits::{HOLDERS_SHOWN_MAX, WAITERS_SHOWN_MAX};
-use crate::time::ClusterTime;
+use super::lock::grant::millis;
+use super::lock::metadata::CardView;
+use super::store::queue_tree;
+use super::store::records::{Grant, Hold, Lock, LockMetadata, QueueEntry, Ticket};
+use super::{HolderSearches, Machine, u64_of};
+use crate::base::ids::{Fence, SessionId, TicketId, ZoneId};
+use crate::base::limits::{HOLDERS_SHOWN_MAX, WAITERS_SHOWN_MAX};
+use crate::base::time::ClusterTime;
+use crate::collections::table::Ref;
+use crate::protocol::answer::Blocker;
+use crate::protocol::command::{CommandId, Mode};
+use crate::protocol::key::{Key, is_reserved};
+use crate::protocol::lock_set::Parts;
 use alloc::vec::Vec;
 use bytes::Bytes;
 use core::ops::Bound;
+
+pub(super) mod contended;
+pub(super) mod history;
+pub(super) mod hold_times;
+pub(super) mod live_holders;
+pub(super) mod old_token_count;
+pub(super) mod position;
+pub(super) mod read_budget;
+pub(super) mod sessions;
+pub(super) mod verify;
+pub(super) mod wait_for;
 
 /// The expired claims that are skipped in search of waiting ones, or of any live one.
 const EXPIRED_SKIPPED_MAX: usize = 256;
@@ -213,7 +225,7 @@ impl Machine {
 
     pub(super) fn queue_len(&self, lock: &Lock) -> u32 {
         let root = self.queues.of(lock).and_then(|queue| queue.entries);
-        order::count(self.queues.entries(), root)
+        queue_tree::count(self.queues.entries(), root)
     }
 
     /// The locks of a zone that are held or waited for, or have data or a gate, in the order of keys.

@@ -5,45 +5,41 @@
 //! when its holder reports it as done, and comes back if the grant ends in any other way.
 //! `search.rs` chooses the channel for a worker.
 
-use super::answer::{Answer, Event, Refusal, Table as Limited};
-use super::command::Operation;
-use super::history::What;
-use super::key::{Key, KeyKind};
-use super::level::Level;
-use super::state::Grant;
 use super::store::Marks;
-use super::table::Ref;
+use super::store::records::Grant;
+use super::view::history::What;
 use super::{Machine, Origin};
+use crate::base::ids::{Fence, ItemId, ZoneId};
+use crate::base::level::Level;
+use crate::base::time::ClusterTime;
+use crate::collections::table::Ref;
 use crate::config::Access;
-use crate::ids::{Fence, ItemId, ZoneId};
-use crate::machine::hold::millis;
-use crate::time::ClusterTime;
+use crate::machine::lock::grant::millis;
+use crate::protocol::answer::{Answer, Event, Refusal, Table as Limited};
+use crate::protocol::command::Operation;
+use crate::protocol::key::{Key, KeyKind};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use bytes::Bytes;
 use core::time::Duration;
 
-mod allowance;
+mod dry_run_scan;
 mod failure;
 mod item;
-mod plain_walk;
+mod linear_search;
 mod precedence;
-mod scan;
 mod search;
-mod take;
+mod search_budget;
 mod view;
 mod workers;
 
-pub(super) use allowance::Searches;
+pub(crate) use dry_run_scan::ChannelScan;
+pub(super) use failure::FailureReport;
 pub use failure::ItemFailure;
-pub(super) use failure::{FailureReport, check_reason};
 pub(crate) use item::Item;
 pub use item::ItemState;
-pub(super) use item::{check_push, check_queue};
-pub(crate) use scan::ChannelScan;
 pub(super) use search::{Search, Unfinished};
-pub use take::ChannelOrder;
-pub(super) use take::Take;
+pub(super) use search_budget::Searches;
 pub use view::{ItemView, QueueView};
 pub(super) use workers::Workers;
 

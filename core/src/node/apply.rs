@@ -4,15 +4,18 @@ use super::Node;
 use super::output::{Failure, Halt, OperatorEvent, Output, Reply};
 use super::pending::{AbandonedTicket, ProposedCommand, ReplyTo, comes_back};
 use super::rights::leave_out_others;
+use crate::base::ids::{Slot, Tag, TicketId, ZoneId};
+use crate::base::level::Level;
 use crate::entry::Entry;
-use crate::ids::{Slot, Tag, TicketId, ZoneId};
-use crate::machine::answer::{Answer, Event, Grant, Loss, Refusal};
-use crate::machine::command::{Client, CommandId, Life, Operation, Unheard};
-use crate::machine::key::KeyKind;
-use crate::machine::level::Level;
 use crate::machine::{Form, Found};
+use crate::protocol::answer::{Answer, Event, Grant, Loss, Refusal};
+use crate::protocol::command::{Client, CommandId, Life, Operation, Unheard};
+use crate::protocol::key::KeyKind;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
+
+pub(super) mod budget;
+pub(super) mod digests;
 
 /// The number of the request by which a server reports a claim that waited.
 const WAITED: u64 = 0;

@@ -1,34 +1,34 @@
 //! Inputs of a node: everything that happens outside of it.
 
 use super::Secrets;
-use crate::config::{Identity, Principal};
-use crate::entry::Entry;
-use crate::ids::{
+use crate::base::ids::{
     Ballot, Boot, Fence, ItemId, NodeId, RecordNo, SessionId, Slot, SnapshotId, Tag, TicketId,
     TraceId, ZoneId,
 };
+use crate::base::level::Level;
+pub use crate::base::token::Token;
+use crate::base::token::{Act, Bound};
+use crate::config::{Identity, Principal};
+use crate::entry::Entry;
 use crate::machine::Machine;
-use crate::machine::command::{Acquire, Client, Command, Configure, Force, Kill, Unheard, Write};
-use crate::machine::key::Key;
-use crate::machine::level::Level;
-use crate::machine::schema::schema;
+use crate::protocol::command::{Acquire, Client, Command, Configure, Force, Kill, Unheard, Write};
+use crate::protocol::key::Key;
+use crate::protocol::schema::schema;
 use crate::query::{
     EventQuery, Group, ItemQuery, ItemState, LimitQuery, Listing, Paging, SessionQuery, TicketQuery,
 };
 pub use crate::replica::fitness::Space;
 use crate::replica::message::Message;
-pub use crate::token::Token;
-use crate::token::{Act, Bound};
 use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
 use bytes::Bytes;
 use core::net::IpAddr;
-pub use proved::{Convert, Proof, Verify, claim_said, said};
+pub use signed_requests::{Convert, Proof, Verify, claim_said, said};
 pub use timing::Timing;
 
 mod cost;
-mod proved;
+mod signed_requests;
 mod timing;
 
 /// Something that happened outside of the node.
@@ -91,7 +91,7 @@ pub enum Input {
         space: Space,
     },
     /// A chunk of the snapshot under construction was written, or dropped together with the
-    /// snapshot. There is room for another one. At most [`crate::limits::SNAPSHOT_CHUNKS_OPEN`]
+    /// snapshot. There is room for another one. At most [`crate::base::limits::SNAPSHOT_CHUNKS_OPEN`]
     /// chunks of a node are on their way, so that a slow disk slows down the sweep and not the
     /// loop.
     ChunkStored {

@@ -1,8 +1,8 @@
 //! The queues of a server that others fill, with their limits.
 
-use super::earlier::OPEN_MAX;
+use super::pending::restart_cleanup::OPEN_MAX;
 use super::{Load, Node};
-use crate::limits::{HELD_OUTPUTS_MAX, MEMBERS_MAX, with_reserve};
+use crate::base::limits::{HELD_OUTPUTS_MAX, MEMBERS_MAX, with_reserve};
 use alloc::vec::Vec;
 
 /// Requests of peers that catch up: each member may want entries, and a window of chunks.

@@ -2,25 +2,25 @@
 
 use super::input::Token;
 pub use super::rights::{Audited, DeniedTarget, Finding, Forbidden, UserTooFast};
-use crate::config::{Config, ConfigVersion, Membership, Right, Shared};
-use crate::ids::{
+use crate::base::ids::{
     Ballot, ChangeId, Epoch, Fence, NodeId, RecordNo, Seed, SessionId, Slot, SnapshotId, Tag,
     TraceId,
 };
-use crate::machine::answer::{Answer, Refusal};
-use crate::machine::command::{Cause, Unheard};
-use crate::machine::key::Key;
-use crate::machine::level::Level;
+use crate::base::level::Level;
+use crate::base::time::ClusterTime;
+use crate::config::{Config, ConfigVersion, Membership, Right, Shared};
 use crate::machine::snapshot::Restore;
 use crate::machine::{self, Ended, Form, Machine, Used};
+use crate::protocol::answer::{Answer, Refusal};
+use crate::protocol::command::{Cause, Unheard};
+use crate::protocol::key::Key;
 use crate::query::{
     DryRun, EventPage, ItemView, LimitView, LockView, Page, PlaceView, QueueView, RowPage,
     SessionContents, SessionPage, TicketPage, Verdict,
 };
-pub use crate::replica::leader_transfer::Why;
+pub use crate::replica::leader::transfer::Why;
 use crate::replica::message::Message;
 use crate::replica::record::Record;
-use crate::time::ClusterTime;
 use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;

@@ -1,37 +1,39 @@
 //! Requests of this server's own callers: commands that wait for the log, and tickets for which
 //! callers wait.
 
-use super::counted_map::CountedMap;
 use super::output::Failure;
 use super::{Node, Queues};
-use crate::fair_queue::Lane;
-use crate::ids::{Boot, NodeId, Tag, TicketId, ZoneId};
-use crate::limits::{COMMAND_ID_WINDOW, DISMISSALS_MAX, FORWARD_RETRY, REQUEST_PATIENCE};
-use crate::machine::codec;
-use crate::machine::command::{Client, Command, CommandId, Operation};
+use crate::base::ids::{Boot, NodeId, Tag, TicketId, ZoneId};
+use crate::base::limits::{COMMAND_ID_WINDOW, DISMISSALS_MAX, FORWARD_RETRY, REQUEST_PATIENCE};
+use crate::base::time::{ClusterTime, HostTime};
+use crate::collections::counted_map::CountedMap;
+use crate::collections::fair_queue::Lane;
+use crate::collections::sequence_map::SequenceMap;
+use crate::protocol::command::{Client, Command, CommandId, Operation};
+use crate::protocol::log_codec;
 use crate::replica::message::{Proposal, Refused};
-use crate::sequence_map::SequenceMap;
-use crate::time::{ClusterTime, HostTime};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use bytes::Bytes;
-use clients::ClientIndex;
+use client_index::ClientIndex;
 use core::ops::Bound;
 use core::time::Duration;
 use departures::Departures;
 use occupancy::Occupancy;
 use tag_index::TagIndex;
 
+pub(super) use proposed_command::{ProposedCommand, ReplyTo, comes_back};
 pub(super) use ticket_waiters::{AbandonedTicket, TicketWaiters};
-pub(super) use waiting::{ProposedCommand, ReplyTo, comes_back};
 
 mod abandoned_commands;
-mod clients;
+mod client_index;
 mod departures;
 mod occupancy;
+mod proposed_command;
+pub(super) mod restart_cleanup;
+pub(super) mod session_connections;
 mod tag_index;
 mod ticket_waiters;
-mod waiting;
 
 /// How often this server drops commands without callers whose time is over.
 const FORGET_EVERY: Duration = Duration::from_secs(1);
@@ -53,7 +55,7 @@ pub(super) struct PendingCommands {
     me: NodeId,
     boot: Boot,
     seq: u64,
-    encoder: codec::Encoder,
+    encoder: log_codec::Encoder,
     commands: SequenceMap<ProposedCommand>,
     /// Commands that are not proposed again, because their callers left.
     left: CountedMap<u64, ProposedCommand>,
@@ -533,7 +535,7 @@ impl Node {
         let (unknown, orders) = self
             .pending
             .skipped(|command_id| machine.has_done(command_id));
-        for command in orders.iter().flat_map(codec::decode) {
+        for command in orders.iter().flat_map(log_codec::decode) {
             // A session that has connected again since must not be detached.
             let is_back = matches!(command.operation, Operation::Detach { session } if self.is_attached(command.zone, session));
             if !is_back {

@@ -2,13 +2,13 @@
 //! slot, the query joins the stale ones in the `backlog`, which `rounds` answers within a budget.
 
 use super::Node;
-use super::counted_map::CountedMap;
 use super::input::{Query, Request};
 use super::output::Failure;
+use crate::base::ids::{Boot, Slot, Tag, ZoneId};
+use crate::base::limits::{FORWARD_RETRY, REQUEST_PATIENCE};
+use crate::base::time::{ClusterTime, HostTime};
+use crate::collections::counted_map::CountedMap;
 use crate::config::Identity;
-use crate::ids::{Boot, Slot, Tag, ZoneId};
-use crate::limits::{FORWARD_RETRY, REQUEST_PATIENCE};
-use crate::time::{ClusterTime, HostTime};
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::collections::btree_map::Entry;
@@ -18,8 +18,8 @@ use core::time::Duration;
 
 mod answers;
 mod backlog;
-mod rounds;
-mod turns;
+mod budget;
+mod round_robin;
 
 #[derive(Debug)]
 struct PendingQuery {

@@ -2,25 +2,31 @@
 //! answers.
 
 use super::Node;
-use super::deadlines::Deadline;
 use super::input::{Admin, Ask, Convert, Proof, Query, Request, Watch, said};
 use super::output::{Failure, Guessed, OperatorEvent, Reply};
 use super::pending::{ProposedCommand, ReplyTo};
 use super::rights::Rate;
+use crate::base::ids::{Tag, TraceId, ZoneId};
+use crate::base::level::Level;
+use crate::base::limits::REQUEST_PATIENCE;
+use crate::base::time::{ClusterTime, HostTime};
+use crate::base::token::Act;
+use crate::collections::fair_queue::Lane;
 use crate::config::{Identity, Principal};
-use crate::fair_queue::Lane;
-use crate::ids::{Tag, TraceId, ZoneId};
-use crate::limits::REQUEST_PATIENCE;
-use crate::machine::codec;
-use crate::machine::command::{self, Client, Command, Operation, Validity};
-use crate::machine::identifier::canonical;
-use crate::machine::level::Level;
-use crate::machine::schema::schema;
-use crate::time::{ClusterTime, HostTime};
-use crate::token::Act;
+use crate::protocol::command::{self, Client, Command, Operation, Validity};
+use crate::protocol::log_codec;
+use crate::protocol::schema::schema;
+use crate::protocol::session_name::canonical;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use bytes::Bytes;
+use deadlines::Deadline;
+
+pub(super) mod deadlines;
+pub(super) mod leaderless;
+pub(super) mod proof;
+pub(super) mod rate_limiter;
+pub(super) mod readiness;
 
 const NOT_EXPLAINED: &str = "only a request that changes something can be explained";
 
@@ -358,7 +364,7 @@ impl Node {
         let request = caller.to_check.as_ref();
         let checked = request.map(|request| self.check_again(request));
         let is_in_time = self.now.since(born) < REQUEST_PATIENCE;
-        match (checked, codec::decode(&waiting.command)) {
+        match (checked, log_codec::decode(&waiting.command)) {
             (Some(Err(stop)), _) => self.stop(tag, caller.zone, stop),
             _ if caller.deadline.time() < self.machine.stamp() => {
                 self.stop(tag, caller.zone, self.late().into());

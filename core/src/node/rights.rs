@@ -5,41 +5,41 @@
 //! moment.
 //!
 //! Rights are checked before the log, so that a refusal costs no round. A request that a change of
-//! rights overtakes is checked again (`machine/rights.rs`). A user gets the same answer for hidden
+//! rights overtakes is checked again (`machine/access/rights.rs`). A user gets the same answer for hidden
 //! locks as for those that do not exist.
 
 use super::Node;
 use super::input::{Admin, Ask, Query, Request, Watched};
 use super::output::{Failure, Reply};
 use super::request::Stop;
+use crate::base::ids::ZoneId;
 use crate::config::{
     Change, Enforcement, Identity, Principal, Reach, Unauthenticated, User, Verb, check_zone_name,
     service_of,
 };
-use crate::ids::ZoneId;
 use crate::machine::Found;
-use crate::machine::answer::Refusal;
-use crate::machine::key::Key;
-use crate::machine::schema::schema;
+use crate::protocol::answer::Refusal;
+use crate::protocol::key::Key;
+use crate::protocol::schema::schema;
 use crate::query::{LockView, Scope};
 use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
 use bytes::Bytes;
 
-pub use audited::{Audited, Finding};
-pub(super) use fast::Rate;
-pub use fast::UserTooFast;
+pub use audit_log::{Audited, Finding};
 pub use forbidden::{DeniedTarget, Forbidden};
-pub(super) use sessions::CheckedSessions;
+pub(super) use rate_limit::Rate;
+pub use rate_limit::UserTooFast;
+pub(super) use session_checks::CheckedSessions;
 
-mod audited;
-mod fast;
+mod audit_log;
 mod forbidden;
-mod sessions;
-mod sight;
-mod unknown;
-mod waiting;
+mod rate_limit;
+mod recheck;
+mod session_checks;
+mod unknown_ids;
+mod visibility;
 
 const NO_SERVICE: &str = "only users with an API key or a certificate act on behalf of others";
 
@@ -222,7 +222,7 @@ impl Node {
             Err(why) => {
                 // A client that sent no proof is not worth a line in the audit log.
                 if why != Unauthenticated::Nothing {
-                    self.report(audited::note(request, Finding::Unknown(why)));
+                    self.report(audit_log::note(request, Finding::Unknown(why)));
                 }
                 return Err(Failure::Unauthenticated(why).into());
             }
@@ -255,7 +255,7 @@ impl Node {
             }
             Ok(()) => {
                 let zone = zone.map_or("", |zone| &zone.name);
-                (audited::allowed(request, &name, zone), Ok(logged))
+                (audit_log::allowed(request, &name, zone), Ok(logged))
             }
             Err(no) if is_done => {
                 let is_told = enforcement == Enforcement::Warn;
@@ -273,7 +273,7 @@ impl Node {
             }
         };
         if let Some(finding) = finding {
-            self.report(audited::note(request, finding));
+            self.report(audit_log::note(request, finding));
         }
         result
     }

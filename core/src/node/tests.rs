@@ -2,15 +2,15 @@
 //! perfect disks unless a test says otherwise.
 
 use super::*;
+use crate::base::ids::{RecordNo, SnapshotId, Tag, TraceId, ZoneId};
 use crate::config::{Change, Member, Membership, Policy, Principal, Shared};
 use crate::entry::{Entry, Start};
-use crate::ids::{RecordNo, SnapshotId, Tag, TraceId, ZoneId};
-use crate::machine::answer::Answer;
-use crate::machine::command::{Acquire, Client, Life, Mode};
-use crate::machine::key::Key;
-use crate::machine::parts::Parts;
 use crate::node::input::{Ask, Query, Request, Timing};
 use crate::node::output::{Failure, Reply};
+use crate::protocol::answer::Answer;
+use crate::protocol::command::{Acquire, Client, Life, Mode};
+use crate::protocol::key::Key;
+use crate::protocol::lock_set::Parts;
 use crate::replica::message::Message;
 use crate::replica::record::{Record, RecoveredEntry};
 use alloc::boxed::Box;
@@ -19,26 +19,26 @@ use alloc::string::String;
 use bytes::Bytes;
 use core::time::Duration;
 
-mod again;
-mod attached;
 mod backups;
 mod batching;
-mod bound;
+mod bound_tokens;
 mod configuration;
 mod digests;
+mod disk_space;
+mod durability;
 mod elections;
-mod laws;
+mod key_rotation;
 mod leader_transfer;
 mod levels;
 mod members;
-mod notes;
+mod operator_events;
 mod read_budget;
 mod reads;
+mod repropose;
 mod requests;
 mod rights;
-mod room;
-mod rotation;
 mod round_budget;
+mod session_connections;
 mod slow_disks;
 mod slowness;
 mod snapshots;
@@ -283,7 +283,7 @@ impl World {
         if let Some((_, node, place)) = self.preferred {
             members[node as usize - 1].location = place.into();
         }
-        let mut shared = Shared::genesis(crate::ids::ClusterId([9; 16]), members).unwrap();
+        let mut shared = Shared::genesis(crate::base::ids::ClusterId([9; 16]), members).unwrap();
         if let Some((leader_at, ..)) = self.preferred {
             let change = Change::Policy(Policy {
                 leader_location: leader_at.into(),

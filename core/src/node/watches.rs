@@ -9,12 +9,12 @@
 use super::Node;
 use super::input::{Query, Watch, Watched};
 use super::output::{Failure, Reply};
+use crate::base::ids::{Tag, TicketId, ZoneId};
+use crate::base::limits::{DISMISSALS_MAX, WATCH_MS_MAX, WATCH_PAUSE};
+use crate::base::time::HostTime;
 use crate::config::{Identity, Verb};
-use crate::ids::{Tag, TicketId, ZoneId};
-use crate::limits::{DISMISSALS_MAX, WATCH_MS_MAX, WATCH_PAUSE};
 use crate::machine::EventId;
 use crate::query::EventPage;
-use crate::time::HostTime;
 use alloc::vec::Vec;
 use core::time::Duration;
 use watchers::{Watcher, Watchers};

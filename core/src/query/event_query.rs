@@ -1,10 +1,10 @@
 //! Reads the events of locks that a server remembers.
 
 use super::{EventId, EventPage, Progress, Reader, Selector, is_selected, terms};
+use crate::base::ids::ZoneId;
 use crate::config::Reach;
-use crate::ids::ZoneId;
-use crate::machine::key::Key;
 use crate::machine::{EventSearch, Machine, ReadBudget};
+use crate::protocol::key::Key;
 use bytes::Bytes;
 use core::task::Poll;
 

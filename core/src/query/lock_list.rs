@@ -1,11 +1,11 @@
 //! Shows one lock, or lists many.
 
-use super::selection::{List, Rank};
+use super::page_search::{List, Rank};
 use super::{Listing, LockView, Page, Progress, ROW_BYTES, Reader, is_selected, terms};
-use crate::hash::hash64_after;
-use crate::limits::PAGE_MAX;
-use crate::machine::key::Key;
+use crate::base::hash::hash64_after;
+use crate::base::limits::PAGE_MAX;
 use crate::machine::{HolderSearches, ReadBudget, StoredLock};
+use crate::protocol::key::Key;
 use alloc::vec::Vec;
 use core::ops::Bound::{Excluded, Included};
 use core::task::{Poll, ready};

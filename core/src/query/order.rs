@@ -1,11 +1,11 @@
 //! The order of a list: by keys, by the values of some pairs, by the length of the queue, at
 //! random, or in round robin.
 
-use crate::hash::hash64_after;
-use crate::limits::{ORDER_NAMES_MAX, SELECTOR_BYTES_MAX};
-use crate::machine::key::{Key, Reader, escaped};
-use crate::machine::selector::{SelectorError, parse};
-use crate::pairs::RawPair;
+use crate::base::hash::hash64_after;
+use crate::base::limits::{ORDER_NAMES_MAX, SELECTOR_BYTES_MAX};
+use crate::base::name_pairs::RawPair;
+use crate::protocol::key::{Key, Reader, escaped};
+use crate::protocol::selector::{SelectorError, parse};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::vec::Vec;

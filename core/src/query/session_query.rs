@@ -1,12 +1,15 @@
 //! Lists sessions and waiting claims.
 
-use super::selection::{List, Rank};
-use super::{BlockedView, Progress, Reader, Selector, SessionView, WaitingView};
-use super::{is_selected, page, page_within, terms};
-use crate::ids::{Fence, RequestSeq, SessionId, TicketId};
-use crate::limits::{HOLDER_BYTES_MAX, KEY_BYTES_MAX, PAGE_MAX, SESSION_WINDOW};
-use crate::machine::answer::{Grant, Refusal};
-use crate::machine::{Found, ReadBudget, identifier};
+use super::page_search::{List, Rank};
+use super::{
+    BlockedView, Progress, Reader, Selector, SessionView, WaitingView, is_selected, page,
+    page_within, terms,
+};
+use crate::base::ids::{Fence, RequestSeq, SessionId, TicketId};
+use crate::base::limits::{HOLDER_BYTES_MAX, KEY_BYTES_MAX, PAGE_MAX, SESSION_WINDOW};
+use crate::machine::{Found, ReadBudget};
+use crate::protocol::answer::{Grant, Refusal};
+use crate::protocol::session_name;
 use alloc::vec::Vec;
 use bytes::Bytes;
 use core::task::{Poll, ready};
@@ -30,7 +33,7 @@ pub struct SessionQuery {
 impl SessionQuery {
     fn selects(&self, name: &[u8]) -> bool {
         self.selector.as_ref().is_none_or(|selector| {
-            let pairs = identifier::pairs(name).and_then(Result::ok);
+            let pairs = session_name::pairs(name).and_then(Result::ok);
             pairs.is_some_and(|pairs| selector.matches(pairs.as_bytes()))
         })
     }

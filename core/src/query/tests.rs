@@ -1,13 +1,13 @@
 use super::*;
+use crate::base::ids::{Boot, NodeId, RequestSeq, Slot};
 use crate::config::Reach;
 use crate::entry::{Entry, EntryKind};
-use crate::ids::{Boot, NodeId, RequestSeq, Slot};
-use crate::machine::codec;
-use crate::machine::command::{
+use crate::protocol::command::{
     Acquire, Client, Command, CommandId, Life, Mode, Operation, Validity, Write,
 };
-use crate::machine::key::path_prefix;
-use crate::machine::parts::Parts;
+use crate::protocol::key::path_prefix;
+use crate::protocol::lock_set::Parts;
+use crate::protocol::log_codec;
 use alloc::string::String;
 use alloc::vec;
 use bytes::Bytes;
@@ -57,7 +57,7 @@ fn acquire(seq: u64, path: &str, mode: Mode, ttl_ms: u64) -> Bytes {
 }
 
 pub(super) fn command(seq: u64, operation: Operation) -> Bytes {
-    codec::encode(&Command {
+    log_codec::encode(&Command {
         validity: Validity::ALWAYS,
         zone: ZoneId::new(0),
         principal: Bytes::new(),
@@ -513,9 +513,9 @@ fn a_session_hears_of_all_that_it_waits_with() {
                 seq: RequestSeq::new(seq),
                 done_through: RequestSeq::default(),
             },
-            ..codec::decode(&command(2 + seq, acquire.clone())).unwrap()
+            ..log_codec::decode(&command(2 + seq, acquire.clone())).unwrap()
         };
-        codec::encode(&claim)
+        log_codec::encode(&claim)
     });
     let entry = Entry::new(
         EntryKind::Batch,

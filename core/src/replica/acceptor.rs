@@ -8,12 +8,15 @@ use super::message::{Message, Report};
 use super::quorum::PromisePart;
 use super::record::Record;
 use super::{Effect, Replica, Role, Until};
+use crate::base::ids::{Ballot, Epoch, NodeId, RecordNo, Slot};
+use crate::base::limits::RANK_DELAY;
+use crate::base::time::HostTime;
 use crate::config::Membership;
 use crate::entry::Entry;
-use crate::ids::{Ballot, Epoch, NodeId, RecordNo, Slot};
-use crate::limits::RANK_DELAY;
-use crate::time::HostTime;
 use alloc::vec::Vec;
+
+pub(super) mod deferred_sync;
+pub(super) mod durable_slot;
 
 /// How many slots may be decided before the log gets a hint of it. A restart reads at most this
 /// many decided slots as undecided. A hint in every record would cost 8 bytes a slot. The log also

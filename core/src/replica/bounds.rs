@@ -1,6 +1,6 @@
 //! Upper bounds of a replica's queues and frames.
 
-use crate::limits;
+use crate::base::limits;
 
 /// The upper bounds of a replica's queues and frames. All servers of a cluster have the same.
 #[derive(Clone, Copy, Debug)]

@@ -3,10 +3,10 @@
 use super::message::Message;
 use super::record::Record;
 use super::{Effect, Replica};
+use crate::base::ids::{Ballot, NodeId, Slot};
+use crate::base::limits::PING_INTERVAL;
+use crate::base::time::HostTime;
 use crate::entry::Entry;
-use crate::ids::{Ballot, NodeId, Slot};
-use crate::limits::PING_INTERVAL;
-use crate::time::HostTime;
 use alloc::vec::Vec;
 use core::time::Duration;
 

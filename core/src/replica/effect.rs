@@ -1,11 +1,11 @@
 //! The actions that a replica asks its host for.
 
-use super::leader_transfer::Why;
+use super::leader::transfer::Why;
 use super::message::{Message, Refused};
 use super::record::Record;
+use crate::base::ids::{Ballot, NodeId, RecordNo, Slot, SnapshotId, TraceId};
+use crate::base::time::ClusterTime;
 use crate::config::Membership;
-use crate::ids::{Ballot, NodeId, RecordNo, Slot, SnapshotId, TraceId};
-use crate::time::ClusterTime;
 use alloc::vec::Vec;
 use bytes::Bytes;
 use core::time::Duration;

@@ -1,15 +1,17 @@
 //! When to suspect a leader, and which server stands first (rules 25 to 27).
 
-use super::candidate::{Polling, Preparing};
 use super::message::{Beat, TimeHeard};
 use super::{Effect, Peer, Replica, Role};
-use crate::ids::{Ballot, Epoch, NodeId};
-use crate::limits::{CHECK_QUORUM, DISK_PATIENCE, ELECTION_TIMEOUT, RANK_DELAY};
-use crate::rng::Rng;
-use crate::time::{ClusterTime, HostTime};
+use crate::base::ids::{Ballot, Epoch, NodeId};
+use crate::base::limits::{CHECK_QUORUM, DISK_PATIENCE, ELECTION_TIMEOUT, RANK_DELAY};
+use crate::base::rng::Rng;
+use crate::base::time::{ClusterTime, HostTime};
 use alloc::vec::Vec;
+use candidate::{Polling, Preparing};
 use core::cmp::Reverse;
 use core::time::Duration;
+
+pub(super) mod candidate;
 
 /// The longest random addition to a candidate's wait, so that equal candidates do not stand
 /// together.

@@ -22,11 +22,11 @@ use super::fitness::Space;
 use super::leader::Leading;
 use super::quorum::reached;
 use super::{Effect, Replica, Role};
+use crate::base::ids::{Ballot, RecordNo, Slot};
+use crate::base::limits::{CHECK_QUORUM, OPEN_SLOTS_MAX};
+use crate::base::time::HostTime;
 use crate::config::{Membership, Shared};
 use crate::entry::{Entry, EntryKind};
-use crate::ids::{Ballot, RecordNo, Slot};
-use crate::limits::{CHECK_QUORUM, OPEN_SLOTS_MAX};
-use crate::time::HostTime;
 use alloc::vec::Vec;
 use core::time::Duration;
 

@@ -5,8 +5,8 @@
 //! differently.
 
 use super::{Peer, Replica};
-use crate::ids::{NodeId, RecordNo};
-use crate::time::HostTime;
+use crate::base::ids::{NodeId, RecordNo};
+use crate::base::time::HostTime;
 use core::time::Duration;
 use serde::{Deserialize, Serialize};
 

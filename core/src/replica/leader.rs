@@ -1,36 +1,39 @@
 //! The leader: proposing, replication, commit.
 
+pub(super) mod agreed_clock;
+mod batching;
 mod forward;
-mod gathering;
-mod outranked;
-mod queue;
+mod higher_ballot;
+mod proposal_queue;
+pub(super) mod read_index;
 mod replication;
+pub mod transfer;
 
-use super::clock::AgreedClock;
-use super::clocks::ClockWatch;
+use super::clock_skew::ClockWatch;
 use super::epochs::Ending;
 use super::fitness::Space;
-use super::leader_transfer::{LeaderTransfer, SETTLE};
 use super::log::MemoryLog;
 use super::message::Beat;
 use super::quorum::{PromiseQuorum, reached};
 use super::{Bounds, Effect, Replica, Role};
-use crate::config::Config;
-use crate::entry::{Entry, EntryKind};
-use crate::ids::{Ballot, NodeId, RecordNo, Slot, TraceId};
-use crate::limits::{
+use crate::base::ids::{Ballot, NodeId, RecordNo, Slot, TraceId};
+use crate::base::limits::{
     CHECK_QUORUM, COMMIT_STALL, DISK_PATIENCE, ELECTION_TIMEOUT, GROUP_ENTRIES_MAX,
 };
-use crate::time::{ClusterTime, HostTime};
+use crate::base::time::{ClusterTime, HostTime};
+use crate::config::Config;
+use crate::entry::{Entry, EntryKind};
+use agreed_clock::AgreedClock;
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
+use batching::Gathering;
 use core::time::Duration;
-use gathering::Gathering;
-use outranked::Outranked;
-pub(super) use queue::LaneAndCost;
-use queue::ProposalQueue;
+use higher_ballot::Outranked;
+pub(super) use proposal_queue::LaneAndCost;
+use proposal_queue::ProposalQueue;
 use replication::Progress;
+use transfer::{LeaderTransfer, SETTLE};
 
 /// A proposed slot that is not decided.
 #[derive(Clone, Debug)]

@@ -6,12 +6,12 @@
 //! kept for followers that lag
 //! ```
 
-use super::load::Load;
+use super::memory_use::Load;
 use super::record::RecoveredEntry;
+use crate::base::ids::{Ballot, Slot};
+use crate::base::limits::{WINDOW_BYTES_MAX, WINDOW_SLOTS_MAX};
 use crate::config::Membership;
 use crate::entry::{Entry, EntryKind, Start};
-use crate::ids::{Ballot, Slot};
-use crate::limits::{WINDOW_BYTES_MAX, WINDOW_SLOTS_MAX};
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 

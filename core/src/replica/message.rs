@@ -5,10 +5,10 @@
 //! derive `Serialize`, the order of fields and variants is their order on the wire.
 
 use super::fitness::Fitness;
+use crate::base::ids::{Ballot, NodeId, Slot, SnapshotId, TraceId};
+use crate::base::time::ClusterTime;
 use crate::config::ConfigVersion;
 use crate::entry::{Entry, Start};
-use crate::ids::{Ballot, NodeId, Slot, SnapshotId, TraceId};
-use crate::time::ClusterTime;
 use alloc::vec::Vec;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -223,7 +223,7 @@ pub enum Message {
         /// The index of the chunk.
         index: u32,
         /// The content of the chunk, at most
-        /// [`SNAPSHOT_CHUNK_BYTES`](crate::limits::SNAPSHOT_CHUNK_BYTES).
+        /// [`SNAPSHOT_CHUNK_BYTES`](crate::base::limits::SNAPSHOT_CHUNK_BYTES).
         bytes: Bytes,
     },
     /// Asks for a snapshot of this slot or of a later one. The sender does not need it to go on. It

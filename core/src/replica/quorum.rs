@@ -4,18 +4,18 @@
 //! quorum of complete promises. Other crates cannot forge it:
 //!
 //! ```compile_fail,E0451
-//! use tenure_core::ids::{Ballot, Slot};
+//! use tenure_core::base::ids::{Ballot, Slot};
 //! use tenure_core::replica::quorum::PromiseQuorum;
-//! use tenure_core::time::ClusterTime;
+//! use tenure_core::base::time::ClusterTime;
 //! let forged = PromiseQuorum {
 //!     ballot: Ballot::ZERO, base: Slot::new(0), chosen: Vec::new(), stamp: ClusterTime::ZERO, richest: None,
 //! };
 //! ```
 
 use super::message::{Message, Report, TimeHeard};
+use crate::base::ids::{Ballot, NodeId, Slot};
+use crate::base::time::ClusterTime;
 use crate::entry::{Entry, EntryKind, Start};
-use crate::ids::{Ballot, NodeId, Slot};
-use crate::time::ClusterTime;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 

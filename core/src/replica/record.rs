@@ -1,8 +1,8 @@
 //! What a server must remember across a crash, and what it finds when it starts.
 
+use crate::base::ids::{Ballot, Boot, Slot};
 use crate::config::Membership;
 use crate::entry::{Entry, Start};
-use crate::ids::{Ballot, Boot, Slot};
 use alloc::vec::Vec;
 
 /// A record of the write-ahead log. The promise is not among them: it is durable in the superblock

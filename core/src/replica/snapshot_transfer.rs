@@ -22,13 +22,13 @@
 use super::fitness::Space;
 use super::message::Message;
 use super::{Effect, FetchedChunk, Replica};
-use crate::config::Membership;
-use crate::ids::{NodeId, Slot, SnapshotId};
-use crate::limits::{
+use crate::base::ids::{NodeId, Slot, SnapshotId};
+use crate::base::limits::{
     SNAPSHOT_CHUNK_BYTES, SNAPSHOT_CHUNKS_OPEN, SNAPSHOT_REQUEST_EVERY, SNAPSHOT_REQUEST_WAIT_MAX,
     SNAPSHOT_WINDOW, TRANSFER_PATIENCE,
 };
-use crate::time::HostTime;
+use crate::base::time::HostTime;
+use crate::config::Membership;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use bytes::Bytes;

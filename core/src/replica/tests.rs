@@ -3,10 +3,10 @@
 use super::message::Proposal;
 use super::record::Recovered;
 use super::*;
+use crate::base::ids::{ClusterId, Epoch, Round, TraceId};
+use crate::base::limits::PROPOSALS_MAX;
 use crate::config::Member;
 use crate::entry::EntryKind;
-use crate::ids::{ClusterId, Epoch, Round, TraceId};
-use crate::limits::PROPOSALS_MAX;
 use crate::replica::message::Beat;
 use alloc::vec;
 use core::time::Duration;

@@ -7,8 +7,8 @@
 //! ```
 //! All numbers are little-endian.
 
-use crate::hash::hash64;
-use crate::ids::{ClusterId, Slot, SnapshotId};
+use crate::base::hash::hash64;
+use crate::base::ids::{ClusterId, Slot, SnapshotId};
 use alloc::vec::Vec;
 use bytes::{Buf, BufMut};
 use core::num::NonZeroU64;
@@ -112,7 +112,7 @@ impl BackupHeader {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::token::from_hex;
+    use crate::base::token::from_hex;
 
     const GOLDEN: &str = "544e524241434b00010000006a370fabc1c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1\
         671200000000000088776655443322117b505c18a301000009000000000000000200000000000000";

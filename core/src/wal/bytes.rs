@@ -1,8 +1,8 @@
 //! Helpers for slices and lengths that never go out of bounds, and what several formats share.
 
 use super::{ATOM_BYTES, LogIdentity};
-use crate::hash::hash64;
-use crate::ids::{Ballot, ClusterId, Epoch, Incarnation, NodeId, Round};
+use crate::base::hash::hash64;
+use crate::base::ids::{Ballot, ClusterId, Epoch, Incarnation, NodeId, Round};
 use bytes::{Buf, BufMut};
 use crc32fast::Hasher;
 

@@ -1,7 +1,7 @@
 //! What is wrong with a log, and where.
 
+use crate::base::ids::{Ballot, Lsn, SegmentNo, Slot};
 use crate::entry::EntryError;
-use crate::ids::{Ballot, Lsn, SegmentNo, Slot};
 
 /// Damage in a log. The server must not start with it, because it may have promised or accepted
 /// something that it can no longer read.

@@ -17,7 +17,7 @@
 
 use super::bytes::{crc_over, get_ballot, part, put_ballot, round_up, u64_of, usize_of};
 use super::damage::{Problem, check_field};
-use crate::ids::{Ballot, Epoch, GroupId, Lsn, Slot};
+use crate::base::ids::{Ballot, Epoch, GroupId, Lsn, Slot};
 use bytes::{Buf, BufMut};
 
 /// The length of the header.

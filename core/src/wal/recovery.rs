@@ -1,10 +1,10 @@
 //! Reads the log at a start, and decides which parts of it the server may rely on.
 
 use self::group::{BrokenGroup, GroupStart, IntactGroup, Segment};
-use self::winners::Winners;
+use self::slot_records::Winners;
 use super::bytes::{crc_over, is_zero, part, round_up, u64_of, usize_of, written_end};
 use super::damage::{Damage, Problem};
-use super::end::LogEnd;
+use super::end_marker::LogEnd;
 use super::index::{GroupExtent, SlotIndex};
 use super::record::CheckedRecord;
 use super::seal::End;
@@ -12,11 +12,11 @@ use super::segment::SegmentHeader;
 use super::superblock::Superblock;
 use super::writer::{Position, Writer};
 use super::{SECTOR_BYTES, SEGMENT_BYTES_MIN, Sizes};
-use crate::ids::{Lsn, SegmentNo, Slot};
+use crate::base::ids::{Lsn, SegmentNo, Slot};
 use crate::replica::record::Recovered;
 
 mod group;
-mod winners;
+mod slot_records;
 
 /// The header of a segment alone has sixty times as many bytes that are not zero.
 const STRAY_BYTES_MAX: usize = 64;

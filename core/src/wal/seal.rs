@@ -19,8 +19,8 @@
 use super::bytes::{get_ballot, put_ballot, put_check, u32_of, u64_of, usize_of};
 use super::damage::Problem;
 use super::record::{RecordHeader, RecordKind};
-use crate::hash::hash64;
-use crate::ids::{Ballot, Boot, Lsn, RecordNo, Slot};
+use crate::base::hash::hash64;
+use crate::base::ids::{Ballot, Boot, Lsn, RecordNo, Slot};
 use alloc::vec::Vec;
 use bytes::{Buf, BufMut};
 

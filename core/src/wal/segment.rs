@@ -16,7 +16,7 @@ use super::damage::{Problem, check_field};
 use super::seal::{End, Summary};
 use super::writer::Position;
 use super::{LogIdentity, SECTOR_BYTES};
-use crate::ids::{Boot, COUNTED_BELOW, Lsn, SegmentNo};
+use crate::base::ids::{Boot, COUNTED_BELOW, Lsn, SegmentNo};
 use alloc::vec::Vec;
 use bytes::{Buf, BufMut};
 use crc32fast::hash;

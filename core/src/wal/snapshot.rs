@@ -15,7 +15,7 @@
 
 use super::bytes::{crc_over, part, u32_of, u64_of, usize_of};
 use super::damage::{WrongField, check_field};
-use crate::ids::{ClusterId, Slot, SnapshotId};
+use crate::base::ids::{ClusterId, Slot, SnapshotId};
 use alloc::vec::Vec;
 use bytes::{Buf, BufMut};
 

@@ -26,10 +26,10 @@ use super::LogIdentity;
 use super::bytes::{
     get_ballot, get_identity, part, put_ballot, put_check, put_identity, u32_of, u64_of, usize_of,
 };
+use crate::base::hash::hash64;
+use crate::base::ids::{Ballot, Boot, SegmentNo, Slot};
+use crate::base::level::Level;
 use crate::config::Membership;
-use crate::hash::hash64;
-use crate::ids::{Ballot, Boot, SegmentNo, Slot};
-use crate::level::Level;
 use alloc::vec::Vec;
 use bytes::{Buf, BufMut, Bytes};
 use core::time::Duration;
@@ -53,7 +53,7 @@ const QUORUM: usize = 2;
 const MAGIC: [u8; 8] = *b"TNRSUPER";
 /// Counters must be below this. A promise may be one above what a peer reported, which is below
 /// half of it.
-const COUNTED_BELOW: u64 = 2 * crate::ids::COUNTED_BELOW;
+const COUNTED_BELOW: u64 = 2 * crate::base::ids::COUNTED_BELOW;
 const VERSION: u32 = 2;
 const VERSION_WITHOUT_LEVEL: u32 = 1;
 

@@ -5,12 +5,12 @@ use super::recovery::{Floor, Recovery, Tail};
 use super::superblock::{self, Durable, Superblock};
 use super::writer::{WriteGroup, Writer};
 use super::{ATOM_BYTES, LogIdentity, Sizes};
-use crate::entry::{Entry, EntryKind};
-use crate::ids::{
+use crate::base::ids::{
     Ballot, Boot, ClusterId, Epoch, Incarnation, NodeId, RecordNo, Round, SegmentNo, Slot,
 };
+use crate::base::time::ClusterTime;
+use crate::entry::{Entry, EntryKind};
 use crate::replica::record::{Record, RecoveredEntry};
-use crate::time::ClusterTime;
 use alloc::collections::BTreeMap;
 use alloc::vec;
 use alloc::vec::Vec;

@@ -7,11 +7,11 @@ use super::damage::Problem;
 use super::recovery::Verdict;
 use super::testing::{Image, Log, Model, accepted, agrees, ballot, entry, superblock};
 use super::{ATOM_BYTES, SECTOR_BYTES};
+use crate::base::ids::{RecordNo, Seed, SegmentNo, Slot};
+use crate::base::rng::Rng;
+use crate::base::time::ClusterTime;
 use crate::entry::{Entry, Start};
-use crate::ids::{RecordNo, Seed, SegmentNo, Slot};
 use crate::replica::record::Record;
-use crate::rng::Rng;
-use crate::time::ClusterTime;
 use alloc::vec::Vec;
 use bytes::Bytes;
 
@@ -396,7 +396,7 @@ fn another_logs_segment_is_refused() {
     log.append(accepted(1, 1, entry(1, 1, 10)));
     log.sync();
     let mut other = superblock();
-    other.identity.incarnation = crate::ids::Incarnation::new(1);
+    other.identity.incarnation = crate::base::ids::Incarnation::new(1);
     let damage = log.image.recover_with(&other).unwrap_err();
     assert_eq!(
         damage.problem,

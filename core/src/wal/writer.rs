@@ -1,13 +1,13 @@
 //! Gathers records into groups. One sync makes a group durable.
 
 use super::bytes::{crc_over, is_zero, part, round_up, u32_of, u64_of, usize_of};
-use super::end::LogEnd;
+use super::end_marker::LogEnd;
 use super::index::{GroupExtent, SlotIndex};
 use super::record::{HEAD_BYTES, RecordHeader, RecordKind, record_bytes};
 use super::seal::{End, Seal, SealEntry, Summary, ZeroRun, payload_bytes_max};
 use super::segment::{FILLER, SegmentHeader};
 use super::{ATOM_BYTES, LogIdentity, SECTOR_BYTES, Sizes};
-use crate::ids::{Boot, Epoch, Lsn, RecordNo, SegmentNo, Slot};
+use crate::base::ids::{Boot, Epoch, Lsn, RecordNo, SegmentNo, Slot};
 use crate::replica::record::Record;
 use alloc::vec::Vec;
 use bytes::{BufMut, Bytes, BytesMut};
@@ -168,7 +168,7 @@ impl Writer {
     }
 
     /// Makes an empty group, so that a group with records is never the last thing in the log (rule
-    /// 12). It is to be stored and synced [`crate::limits::TRAILING_SEAL_AFTER`] after the last
+    /// 12). It is to be stored and synced [`crate::base::limits::TRAILING_SEAL_AFTER`] after the last
     /// group, and once at every start. `None` if the log already ends with one, or if records wait
     /// for a seal.
     pub fn trailing_seal(&mut self) -> Option<WriteGroup> {

@@ -15,7 +15,7 @@
 
 use bytes::BufMut;
 
-pub mod numbers;
+pub mod opcodes;
 
 #[macro_use]
 mod fields;
@@ -24,6 +24,7 @@ mod answers;
 mod claim;
 mod client_connection;
 mod events;
+mod limits_and_queues;
 mod metadata;
 mod proved_sessions;
 mod registers;
@@ -32,7 +33,6 @@ mod server_connection;
 mod session_contents;
 mod user;
 mod views;
-mod work;
 
 pub use client_connection::{
     AnswerError, ClientConnection, Explained, Heard, ReadPoint, Rejection, ServerMessage, ServerRow,
@@ -119,7 +119,7 @@ fn lex_text(command: u16, rest: &[u8]) -> Result<Option<(Param<'_>, usize)>, Str
     let Some((digits, rest)) = rest.split_at_checked(width) else {
         return Ok(None);
     };
-    let (found, max) = (integer(digits), numbers::cap(command));
+    let (found, max) = (integer(digits), opcodes::cap(command));
     let len = usize::try_from(found).ok().filter(|len| *len <= max);
     let len = len.ok_or(StreamError::TooLong {
         command,
@@ -168,7 +168,7 @@ fn put_fixed<B: BufMut>(out: &mut B, number: u16, bytes: &[u8]) {
 fn put_text<B: BufMut>(out: &mut B, number: u16, text: &[u8]) {
     assert!(number & 0xc000 == 0x8000, "the command has a string");
     assert!(
-        text.len() <= numbers::cap(number),
+        text.len() <= opcodes::cap(number),
         "the string is in its cap"
     );
     out.put_u16(number);
@@ -186,7 +186,7 @@ fn put_execute<B: BufMut>(out: &mut B, number: u16) {
 
 /// The beginning of `text` that fits the command's string.
 fn cut(number: u16, text: &[u8]) -> &[u8] {
-    text.get(..numbers::cap(number)).unwrap_or(text)
+    text.get(..opcodes::cap(number)).unwrap_or(text)
 }
 
 #[cfg(test)]

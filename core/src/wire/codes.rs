@@ -3,8 +3,8 @@
 //! Numbers and names never change and are never reused, because scripts and clients rely on them.
 //! The hundreds tell what refused: 1 the log, 2 the server without the log, 3 the protocol.
 
-use crate::machine::answer::Refusal;
 use crate::node::output::Failure;
+use crate::protocol::answer::Refusal;
 
 /// Whether a refused or failed request was applied.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]

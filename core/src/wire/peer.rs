@@ -13,16 +13,16 @@
 //! In the frame of a hello, `group` is the highest level that the sender knows. The programs of
 //! levels 1 and 2 send zero there and do not read it, whereas they refuse any addition to the head.
 
-use crate::bootstrap;
+use crate::base::ids::{Boot, ClusterId, Epoch, GroupId, Incarnation, NodeId};
+use crate::base::limits::FRAME_BYTES_MAX;
+use crate::config::bootstrap;
 use crate::entry::EntryError;
-use crate::ids::{Boot, ClusterId, Epoch, GroupId, Incarnation, NodeId};
-use crate::limits::FRAME_BYTES_MAX;
 use crate::replica::message::Message;
 use alloc::vec::Vec;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use serde::{Serialize, de::DeserializeOwned};
 
-mod form;
+mod codec;
 mod hello;
 
 pub use hello::{Hello, HelloRefusal, PeerHandshake, bootstrap_header};
@@ -59,7 +59,7 @@ pub struct Header {
 
 /// A hash of the cluster's id, short enough for every frame. The hello proves the whole id.
 pub fn cluster_hash(cluster: ClusterId) -> u64 {
-    crate::hash::hash64(&cluster.0)
+    crate::base::hash::hash64(&cluster.0)
 }
 
 /// The content of a frame.
@@ -206,8 +206,8 @@ pub fn encode(header: &Header, body: &Body) -> Encoded {
 
 /// Encodes one message. Its entries are shared instead of copied. Panics like [`encode`].
 pub fn encode_message(header: &Header, message: &Message) -> Encoded {
-    let mut parts = form::Sending::default();
-    let head = form::MessageHead::of(message, &mut parts);
+    let mut parts = codec::Sending::default();
+    let head = codec::MessageHead::of(message, &mut parts);
     seal(header, KIND_MESSAGE, &head, parts.0)
 }
 
@@ -249,8 +249,8 @@ pub fn parse(frame: &Bytes) -> Result<Frame, FrameError> {
         KIND_REFUSED => Body::Refused(whole_head(head)?),
         KIND_BOOTSTRAP => Body::Bootstrap(whole_head(head)?),
         KIND_MESSAGE => {
-            let (head, rest) = take_head::<form::MessageHead>(head)?;
-            let mut parts = form::FrameReader::new(frame, frame.len() - rest.len());
+            let (head, rest) = take_head::<codec::MessageHead>(head)?;
+            let mut parts = codec::FrameReader::new(frame, frame.len() - rest.len());
             let message = head.message(&mut parts)?;
             parts.finish()?;
             Body::Message(message)

@@ -1,12 +1,12 @@
 //! An entry of the log before it is encoded.
 
+use tenure_core::base::ids::{Ballot, Epoch, Fence, NodeId, Round};
+use tenure_core::base::level::Level;
+use tenure_core::base::time::ClusterTime;
 use tenure_core::entry::{Entry, EntryKind};
-use tenure_core::ids::{Ballot, Epoch, Fence, NodeId, Round};
-use tenure_core::machine::answer::Event;
-use tenure_core::machine::codec;
-use tenure_core::machine::command::Command;
-use tenure_core::machine::level::Level;
-use tenure_core::time::ClusterTime;
+use tenure_core::protocol::answer::Event;
+use tenure_core::protocol::command::Command;
+use tenure_core::protocol::log_codec;
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Kind {
@@ -48,11 +48,11 @@ impl Input {
                 };
                 // Later leaders have later clocks, which do not change the fences (rule 31).
                 let floor = Fence::new(FENCE_FLOOR.get() * round);
-                Entry::leader_start(ballot, stamp, &codec::encode_start(floor, level))
+                Entry::leader_start(ballot, stamp, &log_codec::encode_start(floor, level))
             }
             Kind::Noop => Entry::new(EntryKind::Noop, stamp, &[]),
             Kind::Batch => {
-                let commands: Vec<_> = self.commands.iter().map(codec::encode).collect();
+                let commands: Vec<_> = self.commands.iter().map(log_codec::encode).collect();
                 Entry::new(EntryKind::Batch, stamp, &commands)
             }
         }

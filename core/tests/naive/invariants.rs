@@ -2,41 +2,41 @@
 //! checks use only what clients can see: the commands, the events and the results of reads.
 //! `Ledger` records them.
 
-mod callers;
-mod changed;
-mod chosen;
-mod circles;
 mod claims;
-mod closed;
+mod closed_zones;
 mod connections;
-mod delays;
-mod gates;
-mod heard;
-mod once;
+mod conversions;
+mod deadlocks;
+mod dedup;
+mod events;
+mod lock_delay;
+mod metadata;
+mod min_fence;
+mod queue_order;
 mod revoked;
-mod turns;
+mod transfers;
 mod views;
-mod written;
+mod waiter_presence;
 
-use crate::book::Lease;
+use crate::clients::Lease;
 use crate::input::{Input, Kind};
 use crate::observe::Observation;
-use callers::Callers;
 use connections::Report;
-use delays::Kept;
-use gates::Gate;
-use once::Request;
+use dedup::Request;
+use lock_delay::Kept;
+use metadata::Written;
+use min_fence::Gate;
+use queue_order::Came;
 use revoked::Wanted;
+use tenure_core::base::ids::{Boot, ChangeId, Fence, NodeId, SessionId, TicketId, Version, ZoneId};
+use tenure_core::base::level::Level;
+use tenure_core::base::limits::{GRACE, GRACE_INTERVAL};
 use tenure_core::config::Access;
-use tenure_core::ids::{Boot, ChangeId, Fence, NodeId, SessionId, TicketId, Version, ZoneId};
-use tenure_core::limits::{GRACE, GRACE_INTERVAL};
 use tenure_core::machine::Limits;
-use tenure_core::machine::answer::{Answer, Event};
-use tenure_core::machine::command::{Command, CommandId, Life};
-use tenure_core::machine::level::Level;
-use tenure_core::machine::parts::Parts;
-use turns::Came;
-use written::Written;
+use tenure_core::protocol::answer::{Answer, Event};
+use tenure_core::protocol::command::{Command, CommandId, Life};
+use tenure_core::protocol::lock_set::Parts;
+use waiter_presence::Callers;
 
 /// A broken promise, and the evidence.
 #[derive(Debug)]

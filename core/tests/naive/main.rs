@@ -18,14 +18,14 @@
 //! | `words` | the names of all events |
 //! | `work` | the same for limits and work queues, with a model and steps of its own |
 
-mod book;
-mod draw;
+mod clients;
+mod event_names;
 mod input;
 mod invariants;
 mod model;
-mod neighbour;
 mod observe;
 mod run;
 mod seeds;
-mod words;
+mod strategy;
 mod work;
+mod zone_isolation;

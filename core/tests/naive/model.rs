@@ -42,45 +42,45 @@
 //!   it: a renewal may still save it. `verify` reports that it does not hold the lock.
 //!   still save it. `verify` says that it does not hold the lock.
 
-mod callers;
-mod cards;
-mod choice;
+mod any_of;
 mod claims;
-mod closed;
+mod closed_zones;
 pub(crate) mod commands;
 mod compatible;
 mod connections;
 mod convert;
 mod deadlock;
-mod delays;
+mod dedup;
 mod force;
-mod gates;
-mod lines;
-mod once;
+mod lock_delay;
+mod machine_choices;
+mod metadata;
+mod min_fence;
 mod revoke;
-mod seen;
 mod transfer;
-mod unheard;
+mod undelivered;
 mod views;
+mod wait_queues;
+mod waiter_presence;
 
 use crate::input::{Input, Kind};
 use crate::observe::Observation;
-use callers::{Callers, Server};
 pub(crate) use compatible::{compatible, covers};
 use connections::Report;
-use delays::Lost;
-pub(crate) use once::is_same;
-use seen::Seen;
+pub(crate) use dedup::is_same;
+use lock_delay::Lost;
+use machine_choices::Seen;
+use tenure_core::base::ids::{Fence, RequestId, SessionId, TicketId, ZoneId};
+use tenure_core::base::level::Level;
+use tenure_core::base::limits::{DEDUPE_MS, GRACE, GRACE_INTERVAL};
 use tenure_core::config::{Access, ConfigVersion};
-use tenure_core::ids::{Fence, RequestId, SessionId, TicketId, ZoneId};
-use tenure_core::limits::{DEDUPE_MS, GRACE, GRACE_INTERVAL};
 use tenure_core::machine::Limits;
-use tenure_core::machine::answer::{Answer, Blocker, Event, Loss, Refusal};
-use tenure_core::machine::command::{Command, CommandId, Configure, Life, Operation};
-use tenure_core::machine::key::Key;
-use tenure_core::machine::level::Level;
-use tenure_core::machine::parts::Parts;
+use tenure_core::protocol::answer::{Answer, Blocker, Event, Loss, Refusal};
+use tenure_core::protocol::command::{Command, CommandId, Configure, Life, Operation};
+use tenure_core::protocol::key::Key;
+use tenure_core::protocol::lock_set::Parts;
 use tenure_core::query::CardView;
+use waiter_presence::{Callers, Server};
 
 const MS: u64 = 1_000_000;
 const SECOND: u64 = 1_000 * MS;

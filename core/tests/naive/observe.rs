@@ -1,12 +1,11 @@
 //! What clients can see after an entry.
 
 use core::time::Duration;
-use tenure_core::ids::{SessionId, TicketId, ZoneId};
-use tenure_core::machine::key::Key;
+use tenure_core::base::ids::{SessionId, TicketId, ZoneId};
+use tenure_core::base::time::ClusterTime;
 use tenure_core::machine::{LockView, Machine, TicketView};
-use tenure_core::query;
-use tenure_core::query::Verdict;
-use tenure_core::time::ClusterTime;
+use tenure_core::protocol::key::Key;
+use tenure_core::query::{self, Verdict};
 
 /// What to read after each entry.
 #[derive(Clone, Debug, Default)]

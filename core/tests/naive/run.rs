@@ -1,25 +1,26 @@
 //! Runs the machine and the model, and compares them.
 
-use crate::book::Book;
-use crate::draw::{self, Ask, Asked, Gap, Sender, Step};
+use crate::clients::Book;
+use crate::event_names::{self, WORDS};
 use crate::input::{Input, Kind};
 use crate::invariants::{self, Broken, Ledger};
 use crate::model::Model;
 use crate::observe::{Observation, reads_agree};
 use crate::seeds::{config, fixed_runner};
-use crate::words::{self, WORDS};
-use core::sync::atomic::{AtomicU32, Ordering::Relaxed};
+use crate::strategy::{self, Ask, Asked, Gap, Sender, Step};
+use core::sync::atomic::AtomicU32;
+use core::sync::atomic::Ordering::Relaxed;
 use core::time::Duration;
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::TestCaseError;
 use std::collections::BTreeMap;
+use tenure_core::base::ids::{ClusterId, NodeId, Seed, Slot, ZoneId};
+use tenure_core::base::level::Level;
 use tenure_core::config::{Member, Shared};
-use tenure_core::ids::{ClusterId, NodeId, Seed, Slot, ZoneId};
-use tenure_core::machine::answer::{Answer, Event, Refusal};
-use tenure_core::machine::level::Level;
 use tenure_core::machine::snapshot::{Restore, Slice};
 use tenure_core::machine::{Limits, Machine};
+use tenure_core::protocol::answer::{Answer, Event, Refusal};
 
 const ZONES: [ZoneId; 2] = [ZoneId::new(0), ZoneId::new(1)];
 
@@ -244,7 +245,7 @@ impl World {
 
     fn meet(&mut self, input: &Input, events: &[Event]) {
         for event in events {
-            *self.met.entry(words::word(input, event)).or_default() += 1;
+            *self.met.entry(event_names::word(input, event)).or_default() += 1;
         }
     }
 }
@@ -340,7 +341,7 @@ pub(crate) fn failed(Broken(promise, shown): Broken) -> TestCaseError {
 #[test]
 fn the_machine_does_what_was_promised() {
     let (histories, dropped) = (AtomicU32::new(0), AtomicU32::new(0));
-    proptest!(config(100), |(level in draw::level(), steps in draw::steps(1..400))| {
+    proptest!(config(100), |(level in strategy::level(), steps in strategy::steps(1..400))| {
         let world = run(level, tight(), true, &steps.0).map_err(failed)?;
         histories.fetch_add(1, Relaxed);
         dropped.fetch_add(u32::from(world.model.is_none()), Relaxed);
@@ -356,7 +357,7 @@ proptest! {
     /// Each entry has room for only two ends or grants. The next entries do the rest, and no
     /// promise is broken meanwhile.
     #[test]
-    fn the_promises_hold_while_work_is_left(level in draw::level(), steps in draw::steps(1..400)) {
+    fn the_promises_hold_while_work_is_left(level in strategy::level(), steps in strategy::steps(1..400)) {
         let limits = Limits { expiry_batch: 2, ..tight() };
         run(level, limits, false, &steps.0).map_err(failed)?;
     }
@@ -369,7 +370,7 @@ fn every_answer_is_met() {
     let mut met = Met::new();
     for nth in 0..200 {
         let level = [Level::LATEST, Level::FIRST, Level::LATEST, Level::IN_TIME][nth % 4];
-        let drawn = draw::steps(200..300).new_tree(&mut runner);
+        let drawn = strategy::steps(200..300).new_tree(&mut runner);
         let steps = drawn.expect("a drawing").current();
         let one = run(level, tight(), true, &steps.0);
         let one = one.unwrap_or_else(|Broken(promise, shown)| panic!("{promise}: {shown}"));

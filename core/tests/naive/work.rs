@@ -13,29 +13,29 @@
 //! | `items` | the items of all queues, in one list |
 //! | `ledger` | grants and waiting claims, and the promises about them |
 
-mod book;
-mod draw;
+mod clients;
 mod items;
 mod ledger;
-mod rules;
+mod limits;
+mod strategy;
 
+use crate::event_names;
 use crate::input::{Input, Kind};
 use crate::invariants::{Broken, Checked, hold};
 use crate::run::{Met, after_entries, cluster, failed, restored, same};
 use crate::seeds::{config, fixed_runner};
-use crate::words;
-use book::Book;
-use draw::{Ask, Step};
+use clients::Book;
 use ledger::Ledger;
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
+use strategy::{Ask, Step};
+use tenure_core::base::ids::{Seed, ZoneId};
+use tenure_core::base::level::Level;
 use tenure_core::config::Reach;
 use tenure_core::entry::Entry;
-use tenure_core::ids::{Seed, ZoneId};
-use tenure_core::machine::answer::Event;
-use tenure_core::machine::key::Key;
-use tenure_core::machine::level::Level;
 use tenure_core::machine::{Limits, Machine};
+use tenure_core::protocol::answer::Event;
+use tenure_core::protocol::key::Key;
 use tenure_core::query::{self, ItemQuery, ItemView, Paging};
 
 const ZONE: ZoneId = ZoneId::new(0);
@@ -151,7 +151,7 @@ impl World {
         let items = items_of(&self.machine);
         self.book.hear(&input, &events, &self.machine, &items);
         for event in &events {
-            self.ledger.meet(&words::word(&input, event));
+            self.ledger.meet(&event_names::word(&input, event));
         }
         if self.pace == Pace::Wild {
             return Ok(());
@@ -213,17 +213,17 @@ proptest! {
     #![proptest_config(config(30))]
 
     #[test]
-    fn limits_and_queues_do_what_was_promised(steps in draw::steps(1..250)) {
+    fn limits_and_queues_do_what_was_promised(steps in strategy::steps(1..250)) {
         run(Pace::Calm, &steps).map_err(failed)?;
     }
 
     #[test]
-    fn limits_and_queues_keep_their_promises_while_work_is_left(steps in draw::steps(1..250)) {
+    fn limits_and_queues_keep_their_promises_while_work_is_left(steps in strategy::steps(1..250)) {
         run(Pace::Hurried, &steps).map_err(failed)?;
     }
 
     #[test]
-    fn limits_and_queues_stay_sound_beside_all_other_commands(steps in draw::steps(1..250)) {
+    fn limits_and_queues_stay_sound_beside_all_other_commands(steps in strategy::steps(1..250)) {
         run(Pace::Wild, &steps).map_err(failed)?;
     }
 }
@@ -280,7 +280,7 @@ fn every_case_of_limits_and_queues_is_met() {
     let mut runner = fixed_runner();
     let mut met = Met::new();
     for pace in [Pace::Calm, Pace::Hurried].into_iter().cycle().take(40) {
-        let drawn = draw::steps(200..250).new_tree(&mut runner);
+        let drawn = strategy::steps(200..250).new_tree(&mut runner);
         let one = run(pace, &drawn.expect("a drawing").current());
         let one = one.unwrap_or_else(|Broken(promise, shown)| panic!("{promise}: {shown}"));
         for (word, count) in one {

@@ -1,9 +1,11 @@
 //! Segments in memory.
 
-use crate::memory;
+use crate::memory_limit;
 use bytes::Bytes;
 use std::collections::BTreeMap;
-use tenure_core::ids::{Ballot, ClusterId, Epoch, Incarnation, NodeId, Round, SegmentNo, Slot};
+use tenure_core::base::ids::{
+    Ballot, ClusterId, Epoch, Incarnation, NodeId, Round, SegmentNo, Slot,
+};
 use tenure_core::wal::damage::Damage;
 use tenure_core::wal::recovery::{Floor, Recovery, Tail};
 use tenure_core::wal::superblock::{self, Durable, Superblock};
@@ -78,7 +80,7 @@ impl Image {
         let bytes = self.0.values().map(Vec::len).sum();
         let superblock = superblock();
         let none = Slot::new(0);
-        memory::within(bytes, 4, || self.read(superblock.superblock(), none))
+        memory_limit::within(bytes, 4, || self.read(superblock.superblock(), none))
     }
 
     /// Recovers the log above a snapshot of slot `whole`.
@@ -88,7 +90,7 @@ impl Image {
         whole: Slot,
     ) -> Result<Tail, Damage> {
         let bytes = self.0.values().map(Vec::len).sum();
-        memory::within(bytes, 4, || self.read(superblock, whole))
+        memory_limit::within(bytes, 4, || self.read(superblock, whole))
     }
 
     fn read(&self, superblock: &Superblock, whole: Slot) -> Result<Tail, Damage> {

@@ -2,14 +2,14 @@
 
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
-use tenure_core::hash::hash64_after;
+use tenure_core::base::hash::hash64_after;
 use tenure_sim::mutants;
-use tenure_sim::replay::Case;
-use tenure_sim::report::{Failure, Totals, commit, cpu_time, keep_panics};
+use tenure_sim::run::replay::Case;
+use tenure_sim::run::report::{Failure, Totals, commit, cpu_time, keep_panics};
+use tenure_sim::run::shrink::shrink;
+use tenure_sim::run::trace::Print;
 use tenure_sim::scenario::Scenario;
 use tenure_sim::search::{self, Bounds, InjectedBug};
-use tenure_sim::shrink::shrink;
-use tenure_sim::trace::Print;
 
 const USAGE: &str = "\
 cargo sim [SEED]... [--scenario NAME] [--trace | --transcript] [--json]

@@ -2,7 +2,7 @@
 //! `tests/transcripts`. `cargo transcripts --accept` writes the pages.
 
 use std::process::ExitCode;
-use tenure_sim::scripts::{BUGS, PAGES, Verdict, accept, compare};
+use tenure_sim::scripted::scripts::{BUGS, PAGES, Verdict, accept, compare};
 
 fn main() -> ExitCode {
     let mut arguments = std::env::args().skip(1);

@@ -13,13 +13,13 @@ use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Unbounded};
 use std::time::Duration;
-use tenure_core::ids::{Fence, SessionId, Slot};
-use tenure_core::limits::GRACE_MS_MIN;
-use tenure_core::machine::answer::{Answer, Grant};
-use tenure_core::machine::command::{Acquire, Client, Command, Life, Mode, Operation};
-use tenure_core::machine::key::Key;
-use tenure_core::machine::parts::{Part, Parts};
-use tenure_core::time::ClusterTime;
+use tenure_core::base::ids::{Fence, SessionId, Slot};
+use tenure_core::base::limits::GRACE_MS_MIN;
+use tenure_core::base::time::ClusterTime;
+use tenure_core::protocol::answer::{Answer, Grant};
+use tenure_core::protocol::command::{Acquire, Client, Command, Life, Mode, Operation};
+use tenure_core::protocol::key::Key;
+use tenure_core::protocol::lock_set::{Part, Parts};
 
 /// How many grants of a lock before and after a new one are compared with it.
 const NEIGHBOURS: usize = 16;

@@ -1,54 +1,54 @@
 //! What the log means: the chosen entries in order, applied to the checkers' own machine, and all checks that follow from its
 //! answers.
 
-mod asked;
 mod claims;
-mod closed;
+mod closed_zones;
 mod commands;
 mod convert;
-mod entries;
-mod foretold;
-mod operated;
-mod owners;
-mod past;
+mod dry_runs;
+mod effects;
+mod events;
+mod forced;
+mod limits_and_queues;
+mod metadata;
+mod other_commands;
+mod reentry;
 mod refusals;
-mod taken;
-mod told;
-mod work;
-mod written;
+mod replies;
+mod undelivered;
 
 use super::Violations;
-use super::belief::Beliefs;
-use super::callers::Callers;
-use super::deadlines::Deadlines;
+use super::dedup::Once;
 use super::grants::Grants;
 use super::items::Items;
-use super::lateness::Lateness;
+use super::lease_end::Lateness;
+use super::lease_validity::Beliefs;
 use super::limits::Permits;
 use super::locks::Locks;
-use super::once::Once;
-use super::order::Order;
+use super::not_applied::Callers;
+use super::queue_order::Order;
 use super::reads::Reads;
+use super::request_deadlines::Deadlines;
 use super::rights::Rights;
 use super::snapshots::Snapshots;
 use super::static_grants::StaticGrants;
 use super::votes::Votes;
 use crate::Nanos;
-use crate::marks::{Mark, Marks};
+use crate::run::coverage::{Mark, Marks};
 use bytes::Bytes;
 use claims::{is_asked_for, note_modes};
 use commands::{decode, is_remembered};
 use convert::converts;
 use std::collections::BTreeMap;
+use tenure_core::base::ids::{ChangeId, Fence, Slot, TicketId, ZoneId};
+use tenure_core::base::limits::HISTORY_MAX;
+use tenure_core::base::time::ClusterTime;
 use tenure_core::config::{self, Shared};
 use tenure_core::entry::{Entry, EntryKind, Start};
-use tenure_core::ids::{ChangeId, Fence, Slot, TicketId, ZoneId};
-use tenure_core::limits::HISTORY_MAX;
-use tenure_core::machine::answer::{Answer, Event, Grant, Loss, Refusal};
-use tenure_core::machine::command::{Acquire, Command, CommandId, Operation};
-use tenure_core::machine::parts::Parts;
 use tenure_core::machine::{Limits, Machine};
-use tenure_core::time::ClusterTime;
+use tenure_core::protocol::answer::{Answer, Event, Grant, Loss, Refusal};
+use tenure_core::protocol::command::{Acquire, Command, CommandId, Operation};
+use tenure_core::protocol::lock_set::Parts;
 
 /// The effect of one entry.
 #[derive(Debug)]
@@ -77,7 +77,7 @@ pub struct History {
     released: BTreeMap<(ZoneId, Fence), Nanos>,
     /// Grants that end with the client's connection, with the names of their holders.
     owners: BTreeMap<(ZoneId, Fence), Bytes>,
-    taken: taken::Taken,
+    taken: forced::Taken,
     /// The grants and their holders.
     pub locks: Locks,
     grants: Grants,
@@ -94,8 +94,8 @@ pub struct History {
     pub deadlines: Deadlines,
     /// The holders over time, to check reads.
     pub reads: Reads,
-    cards: written::Cards,
-    closed: closed::Closed,
+    cards: metadata::Cards,
+    closed: closed_zones::Closed,
     rights: Rights,
     /// The leases in true time.
     pub lateness: Lateness,
@@ -129,7 +129,7 @@ impl History {
             tickets: BTreeMap::new(),
             released: BTreeMap::new(),
             owners: BTreeMap::new(),
-            taken: taken::Taken::default(),
+            taken: forced::Taken::default(),
             locks: Locks::default(),
             grants: Grants::default(),
             permits: Permits::default(),
@@ -139,8 +139,8 @@ impl History {
             callers: Callers::default(),
             deadlines: Deadlines::default(),
             reads: Reads::default(),
-            cards: written::Cards::default(),
-            closed: closed::Closed::default(),
+            cards: metadata::Cards::default(),
+            closed: closed_zones::Closed::default(),
             rights: Rights::default(),
             lateness: Lateness::default(),
             snapshots: Snapshots::default(),
@@ -224,7 +224,7 @@ impl History {
         }
         let commands = decode(entry, errors);
         self.grants.on_entry(slot, entry.stamp(), commands.values());
-        self.has_work |= commands.values().any(work::is_work);
+        self.has_work |= commands.values().any(limits_and_queues::is_work);
         self.rights.on_entry(self.stamp, &commands, errors);
         self.rights.on_applied(self.stamp, self.machine.shared());
         // Forgetting an answer also uses up room in an entry, without an event. Each new key is one more answer to remember.

@@ -2,13 +2,13 @@
 //! checkers of locks see to it that it has one worker at a time.
 
 use super::Violations;
-use crate::marks::{Mark, Marks};
+use crate::run::coverage::{Mark, Marks};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
-use tenure_core::ids::{Fence, ItemId, Slot};
-use tenure_core::machine::answer::Grant;
-use tenure_core::machine::key::{Key, KeyKind};
-use tenure_core::machine::parts::Parts;
+use tenure_core::base::ids::{Fence, ItemId, Slot};
+use tenure_core::protocol::answer::Grant;
+use tenure_core::protocol::key::{Key, KeyKind};
+use tenure_core::protocol::lock_set::Parts;
 use tenure_core::query::{ItemState, ItemView};
 
 #[derive(Debug)]

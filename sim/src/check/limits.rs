@@ -7,15 +7,14 @@
 
 use super::Violations;
 use super::locks::Locks;
-use crate::marks::{Mark, Marks};
+use crate::run::coverage::{Mark, Marks};
 use std::collections::BTreeMap;
-use tenure_core::ids::{Fence, TicketId, ZoneId};
-use tenure_core::limits::PERMITS_MAX;
-use tenure_core::machine::answer::{Answer, Event, Grant};
-use tenure_core::machine::key::{Key, KeyKind, Value};
-use tenure_core::machine::limit::LimitFull;
+use tenure_core::base::ids::{Fence, TicketId, ZoneId};
+use tenure_core::base::limits::PERMITS_MAX;
+use tenure_core::base::time::ClusterTime;
+use tenure_core::protocol::answer::{Answer, Event, Grant, LimitFull};
+use tenure_core::protocol::key::{Key, KeyKind, Value};
 use tenure_core::query::{Group, LimitView};
-use tenure_core::time::ClusterTime;
 
 #[derive(Clone, Debug)]
 struct Rule {

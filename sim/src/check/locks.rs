@@ -9,13 +9,13 @@ pub use convert::converted;
 use super::Violations;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use tenure_core::ids::{Fence, SessionId, ZoneId};
-use tenure_core::limits::{GRACE, GRACE_INTERVAL};
-use tenure_core::machine::answer::{Answer, Grant};
-use tenure_core::machine::command::{Command, Life, Mode};
-use tenure_core::machine::key::Key;
-use tenure_core::machine::parts::{Part, Parts};
-use tenure_core::time::ClusterTime;
+use tenure_core::base::ids::{Fence, SessionId, ZoneId};
+use tenure_core::base::limits::{GRACE, GRACE_INTERVAL};
+use tenure_core::base::time::ClusterTime;
+use tenure_core::protocol::answer::{Answer, Grant};
+use tenure_core::protocol::command::{Command, Life, Mode};
+use tenure_core::protocol::key::Key;
+use tenure_core::protocol::lock_set::{Part, Parts};
 
 /// An active grant.
 #[derive(Clone, Debug)]

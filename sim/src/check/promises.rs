@@ -7,8 +7,8 @@
 use super::Violations;
 use super::votes::Votes;
 use std::collections::BTreeMap;
+use tenure_core::base::ids::{Ballot, Boot, Slot};
 use tenure_core::entry::Entry;
-use tenure_core::ids::{Ballot, Boot, Slot};
 use tenure_core::replica::message::Report;
 use tenure_core::replica::record::Recovered;
 

@@ -4,8 +4,8 @@
 use super::Violations;
 use super::locks::Locks;
 use std::collections::BTreeMap;
-use tenure_core::ids::{Fence, Slot, ZoneId};
-use tenure_core::machine::key::Key;
+use tenure_core::base::ids::{Fence, Slot, ZoneId};
+use tenure_core::protocol::key::Key;
 use tenure_core::query::{LockView, Verdict};
 
 /// The holders of a lock from this position on.

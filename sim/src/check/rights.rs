@@ -6,12 +6,12 @@
 use super::Violations;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
+use tenure_core::base::ids::ChangeId;
+use tenure_core::base::limits::{LEADER_PATIENCE, REQUEST_PATIENCE};
+use tenure_core::base::time::ClusterTime;
 use tenure_core::config::{self, Locks, Shared, Verb};
-use tenure_core::ids::ChangeId;
-use tenure_core::limits::{LEADER_PATIENCE, REQUEST_PATIENCE};
-use tenure_core::machine::command::{Command, CommandId, Operation};
-use tenure_core::machine::key::Key;
-use tenure_core::time::ClusterTime;
+use tenure_core::protocol::command::{Command, CommandId, Operation};
+use tenure_core::protocol::key::Key;
 
 /// How long rights may be outdated when a command reaches the log: a server accepts requests for
 /// some time without a leader, and then keeps sending them for some time.
@@ -114,12 +114,12 @@ fn may_lock(rights: &config::Rights, user: &str, key: &Key) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::load::ZONE;
     use crate::scenario::{Plan, Scenario};
     use crate::server::genesis;
+    use crate::workload::ZONE;
+    use tenure_core::base::ids::{Boot, NodeId, Slot};
     use tenure_core::config::{Change, Right, Rule, UserQuota};
-    use tenure_core::ids::{Boot, NodeId, Slot};
-    use tenure_core::machine::command::{Client, Validity};
+    use tenure_core::protocol::command::{Client, Validity};
 
     fn path(name: &str) -> Key {
         Key::from_path(name).expect("a path is a key")

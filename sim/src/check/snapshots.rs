@@ -2,7 +2,7 @@
 
 use super::Violations;
 use std::collections::BTreeMap;
-use tenure_core::ids::{Slot, SnapshotId};
+use tenure_core::base::ids::{Slot, SnapshotId};
 use tenure_core::machine::snapshot::Slice;
 use tenure_core::machine::{Form, Machine};
 

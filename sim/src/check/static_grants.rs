@@ -8,10 +8,10 @@ use super::Violations;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use tenure_core::ids::{Boot, Fence, NodeId};
-use tenure_core::machine::answer::Grant;
-use tenure_core::machine::command::{Command, CommandId, Life, Operation};
-use tenure_core::time::ClusterTime;
+use tenure_core::base::ids::{Boot, Fence, NodeId};
+use tenure_core::base::time::ClusterTime;
+use tenure_core::protocol::answer::Grant;
+use tenure_core::protocol::command::{Command, CommandId, Life, Operation};
 
 /// The agreed time within which healthy servers give such a grant an end.
 const SOON: Duration = Duration::from_secs(4);

@@ -6,9 +6,9 @@
 use super::Violations;
 use crate::server::index_of;
 use std::collections::BTreeMap;
+use tenure_core::base::ids::{Ballot, Boot, Epoch, Slot};
 use tenure_core::config::{Membership, Role, Seat};
 use tenure_core::entry::Entry;
-use tenure_core::ids::{Ballot, Boot, Epoch, Slot};
 
 #[derive(Clone, Debug)]
 struct Vote {

@@ -4,8 +4,8 @@
 use super::InjectedBug;
 use super::model::{Server, World, print_of};
 use std::rc::Rc;
+use tenure_core::base::ids::{Ballot, NodeId, Slot};
 use tenure_core::entry::EntryKind;
-use tenure_core::ids::{Ballot, NodeId, Slot};
 use tenure_core::replica::message::Message;
 use tenure_core::replica::record::Record;
 

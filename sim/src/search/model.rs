@@ -7,13 +7,13 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::rc::Rc;
+use tenure_core::base::hash::{hash64, hash64_after};
+use tenure_core::base::ids::{Ballot, Boot, ClusterId, NodeId, RecordNo, Seed, Slot, TraceId};
+use tenure_core::base::time::{ClusterTime, HostTime};
 use tenure_core::config::{Change, Config, Member, Membership, Shared};
-use tenure_core::hash::{hash64, hash64_after};
-use tenure_core::ids::{Ballot, Boot, ClusterId, NodeId, RecordNo, Seed, Slot, TraceId};
 use tenure_core::replica::message::{Message, Proposal};
 use tenure_core::replica::record::{Record, Recovered, RecoveredEntry};
 use tenure_core::replica::{Effect, Replica, Until};
-use tenure_core::time::{ClusterTime, HostTime};
 
 /// Time stands still, because agreement must not depend on it.
 const NOW: HostTime = HostTime::from_nanos(1_000_000_000);
@@ -461,7 +461,7 @@ impl World {
         let words = match step.what {
             What::Begin => "begin".to_owned(),
             What::Hear(print) => self.word(print).map_or_else(String::new, |word| {
-                let said = crate::transcript::said(&word.message).unwrap_or_default();
+                let said = crate::run::transcript::said(&word.message).unwrap_or_default();
                 format!("{} hears from {}: {said}", word.to + 1, word.from + 1)
             }),
             What::Stand(index) => format!("{} stands", index + 1),

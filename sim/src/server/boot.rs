@@ -7,11 +7,11 @@ use super::{CLUSTER, Life, Lost, Server, node_id};
 use crate::Nanos;
 use crate::check::Violations;
 use crate::checkers::Checkers;
-use crate::disk::{SUPERBLOCK, Sync};
-use crate::marks::{Mark, Marks};
+use crate::hardware::disk::{SUPERBLOCK, Sync};
+use crate::run::coverage::{Mark, Marks};
 use crate::scenario::MS;
 use std::time::Duration;
-use tenure_core::ids::{Boot, SegmentNo, Slot};
+use tenure_core::base::ids::{Boot, SegmentNo, Slot};
 use tenure_core::machine::Form;
 use tenure_core::wal::recovery::{Floor, Recovery, Tail, Verdict};
 use tenure_core::wal::superblock::{self, Durable, FILE_BYTES, Pending, Superblock};
@@ -295,7 +295,7 @@ impl Server {
     }
 
     /// The promise in the durable superblock.
-    pub(super) fn promise_on_image(&self) -> Option<(Boot, tenure_core::ids::Ballot)> {
+    pub(super) fn promise_on_image(&self) -> Option<(Boot, tenure_core::base::ids::Ballot)> {
         let copies = superblock_copies(self.disk.image(SUPERBLOCK));
         let pending = superblock::open(copies, Duration::ZERO).ok()?;
         let durable = pending.done();

@@ -5,23 +5,23 @@
 use super::storage::{DiskDone, Stored};
 use super::{CLUSTER, Server};
 use crate::Nanos;
-use crate::check::usage;
+use crate::check::disk_usage;
 use crate::checkers::Checkers;
-use crate::disk::{Disk, FolderSync, Sync};
-use crate::marks::{Mark, Marks};
+use crate::hardware::disk::{Disk, FolderSync, Sync};
+use crate::run::coverage::{Mark, Marks};
 use crate::scenario::MS;
 use bytes::Bytes;
 use std::collections::BTreeMap;
-use tenure_core::ids::{Seed, Slot, SnapshotId};
+use tenure_core::base::ids::{Seed, Slot, SnapshotId};
 use tenure_core::machine::snapshot::Restore;
 use tenure_core::machine::{Form, Machine};
 use tenure_core::node::input::Input;
 use tenure_core::node::output::Received;
-use tenure_core::node::snapshots::Restored;
+use tenure_core::node::storage::snapshots::Restored;
 use tenure_core::wal::snapshot::{Contents, Encoder, SnapshotReader};
 
 /// The number of newest snapshots that are always kept.
-const KEPT: usize = usage::NEWEST;
+const KEPT: usize = disk_usage::NEWEST;
 /// An upper bound for the bytes around a chunk and after the last one.
 const HEAD_BYTES: u64 = 64;
 

@@ -3,13 +3,13 @@
 use super::event::Event;
 use super::{Phase, World};
 use crate::Nanos;
-use crate::load::{Act, Client, Scene};
-use crate::marks::Mark;
+use crate::run::coverage::Mark;
 use crate::scenario::SECOND;
 use crate::server::node_id;
-use tenure_core::ids::{Fence, Tag};
-use tenure_core::machine::key::Key;
+use crate::workload::{Act, Client, Scene};
+use tenure_core::base::ids::{Fence, Tag};
 use tenure_core::node::input::{Input, Request};
+use tenure_core::protocol::key::Key;
 
 impl World {
     pub(super) fn with_client(

@@ -1,10 +1,10 @@
 //! Encodes and decodes frames with the real codec, and sometimes damages them.
 
 use super::World;
-use crate::marks::Mark;
+use crate::run::coverage::Mark;
 use crate::server::{CLUSTER, first_incarnation, node_id};
 use bytes::{Bytes, BytesMut};
-use tenure_core::ids::{Boot, Epoch, Incarnation, NodeId};
+use tenure_core::base::ids::{Boot, Epoch, Incarnation, NodeId};
 use tenure_core::replica::message::Message;
 use tenure_core::wire::peer::{
     Body, Frame, FrameError, Header, Hello, VERSION, decode, encode_message,

@@ -1,16 +1,16 @@
 //! The events of a run, by time.
 
-use super::graphs::Step;
+use super::failure_patterns::Step;
 use crate::Nanos;
-use crate::load::Why;
-use crate::net::Frame;
+use crate::hardware::net::Frame;
 use crate::server::DiskDone;
+use crate::workload::Why;
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
-use tenure_core::ids::{Fence, Tag};
-use tenure_core::machine::key::Key;
+use tenure_core::base::ids::{Fence, Tag};
 use tenure_core::node::input::Request;
 use tenure_core::node::output::Reply;
+use tenure_core::protocol::key::Key;
 
 /// An event of a run.
 #[derive(Debug)]

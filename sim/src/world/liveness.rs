@@ -1,11 +1,11 @@
 //! What must hold at the end of a run, after a majority was healthy for long enough.
 
 use super::World;
-use crate::check::wgl::{self, Verdict};
-use crate::load::ZONE;
-use crate::marks::Mark;
+use crate::check::linearizability::{self, Verdict};
+use crate::run::coverage::Mark;
 use crate::scenario::SECOND;
 use crate::server::{index_of, node_id};
+use crate::workload::ZONE;
 use tenure_core::config::{Change, Member, Role, Shared};
 use tenure_core::machine::Form;
 
@@ -53,7 +53,7 @@ impl World {
     }
 
     fn judge_calls(&mut self) {
-        match wgl::check(&self.checkers.calls.take()) {
+        match linearizability::check(&self.checkers.calls.take()) {
             Verdict::Linearizable => self.marks.hit(Mark::Linearizable),
             Verdict::Unknown => {}
             Verdict::Not(why) => {

@@ -3,12 +3,12 @@
 use super::event::Event;
 use super::{Phase, World};
 use crate::Nanos;
-use crate::marks::Mark;
-use crate::operator;
+use crate::run::coverage::Mark;
 use crate::scenario::{Fault, MS};
 use crate::server::{index_of, member, node_id};
+use crate::workload::operator;
+use tenure_core::base::ids::NodeId;
 use tenure_core::config::{Change, Member, PlannedRole, Role, Shared};
-use tenure_core::ids::NodeId;
 use tenure_core::machine::Form;
 
 /// How often a new server checks whether it is a member.

@@ -2,11 +2,11 @@
 
 use super::event::Event;
 use super::{Phase, World};
-use crate::clock::DRIFT_PPM_MAX;
-use crate::marks::Mark;
+use crate::hardware::clock::DRIFT_PPM_MAX;
+use crate::run::coverage::Mark;
 use crate::scenario::{Fault, MS, SECOND};
 use crate::server::{Server, node_id};
-use tenure_core::limits::ELECTION_TIMEOUT;
+use tenure_core::base::limits::ELECTION_TIMEOUT;
 use tenure_core::node::input::Input;
 
 /// If two leaders are isolated within this time, it counts as one fault, because the second had

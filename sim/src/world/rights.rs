@@ -3,12 +3,12 @@
 use super::event::Event;
 use super::{Phase, World, key};
 use crate::Nanos;
-use crate::load::{ZONE, user};
 use crate::scenario::MS;
+use crate::workload::{ZONE, user};
 use tenure_core::config::{
     Change, Enforcement, KeyHash, Locks, Right, Rights, Rule, UserQuota, Verb,
 };
-use tenure_core::machine::key::Key;
+use tenure_core::protocol::key::Key;
 
 /// How often the operator checks whether users have their intended rights.
 const LOOK_EVERY: Nanos = 100 * MS;

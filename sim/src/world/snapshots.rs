@@ -2,10 +2,10 @@
 
 use super::World;
 use crate::Nanos;
-use crate::marks::Mark;
+use crate::run::coverage::Mark;
 use crate::scenario::MS;
 use crate::server::Fetched;
-use tenure_core::ids::{Boot, SnapshotId};
+use tenure_core::base::ids::{Boot, SnapshotId};
 use tenure_core::machine::Form;
 use tenure_core::node::input::Input;
 use tenure_core::node::output::Output;

@@ -3,8 +3,8 @@
 use super::event::Event;
 use super::{Phase, World};
 use crate::Nanos;
-use crate::load::ZONE;
 use crate::scenario::{MS, SECOND};
+use crate::workload::ZONE;
 use tenure_core::config::{Access, Change};
 
 /// How often the operator checks whether the zone is as intended.

@@ -3,17 +3,17 @@
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::time::Duration;
+use tenure_core::base::ids::{ClusterId, Fence, Seed, TraceId};
+use tenure_core::base::time::HostTime;
+use tenure_core::base::token::{ApiKey, PrivateKey};
 use tenure_core::client::{
     CallId, Client, Input, LinkId, News, Output, SessionSettings, Settings, Want,
 };
-use tenure_core::ids::{ClusterId, Fence, Seed, TraceId};
-use tenure_core::machine::answer::Answer;
-use tenure_core::machine::command::{Acquire, Life, Mode};
-use tenure_core::machine::key::Key;
-use tenure_core::machine::parts::Parts;
 use tenure_core::node::input::{Ask, Proof};
-use tenure_core::time::HostTime;
-use tenure_core::token::{ApiKey, PrivateKey};
+use tenure_core::protocol::answer::Answer;
+use tenure_core::protocol::command::{Acquire, Life, Mode};
+use tenure_core::protocol::key::Key;
+use tenure_core::protocol::lock_set::Parts;
 use tenure_core::wire::client::ServerMessage;
 use tenure_sim::rand::Rand;
 

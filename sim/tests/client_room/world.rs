@@ -1,20 +1,19 @@
 //! Three nodes, a network that delays, loses, holds back and disconnects, and a nemesis.
 
 mod checks;
-mod lines;
+mod connections;
 
 use super::user::{Act, Clock, User};
 use bytes::{Bytes, BytesMut};
-use lines::Line;
+use connections::Line;
 use std::collections::{BTreeMap, VecDeque};
+use tenure_core::base::hash::hash64_after;
+use tenure_core::base::ids::{Boot, ClusterId, Fence, NodeId, Seed};
 use tenure_core::client::{Input as ToClient, LinkId};
 use tenure_core::config::{Config, Member};
-use tenure_core::hash::hash64_after;
-use tenure_core::ids::{Boot, ClusterId, Fence, NodeId, Seed};
-use tenure_core::node::Origin;
 use tenure_core::node::input::Input;
 use tenure_core::node::output::{OperatorEvent, Output};
-use tenure_core::node::{Node, Secrets};
+use tenure_core::node::{Node, Origin, Secrets};
 use tenure_core::replica::message::Message;
 use tenure_core::replica::record::Recovered;
 use tenure_core::wire::client::ServerConnection;

@@ -1,12 +1,12 @@
 //! Programs that take locks through the real client.
 
 use crate::cluster::{dialer, endpoints};
-use crate::witness::Witness;
+use crate::recorder::Witness;
 use madsim::rand::{Rng as _, thread_rng};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use tenure_client::{Client, Error, Failed, Guard, News, Options, SessionOptions, codes};
-use tenure_core::time::HostTime;
+use tenure_core::base::time::HostTime;
 use tenure_rt::sync::watch;
 use tenure_rt::{clock, select};
 

@@ -11,7 +11,7 @@ use hyper_util::rt::TokioIo;
 use madsim::rand::{Rng as _, thread_rng};
 use serde_json::Value;
 use std::time::Duration;
-use tenure_core::ids::Fence;
+use tenure_core::base::ids::Fence;
 use tenure_rt::net::Stream;
 use tenure_rt::{clock, spawn};
 

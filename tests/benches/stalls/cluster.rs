@@ -2,11 +2,10 @@
 
 use super::connection::{Connection, PATIENCE};
 use serde_json::Value;
-use std::fs;
 use std::net::SocketAddr;
 use std::process::{self, Command};
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{fs, thread};
 use tenure_tests::http::Http;
 use tenure_tests::members::Members;
 

@@ -2,9 +2,10 @@
 
 use super::cluster::Cluster;
 use super::connection::Connection;
-use super::requests::{LONG_LEASE, claim_permit, key, list_items, list_locks};
-use super::requests::{proof_of, push, selector, take};
-use super::state::{self, LIMITED, TAINTED, UNSELECTED};
+use super::populate::{self, LIMITED, TAINTED, UNSELECTED};
+use super::requests::{
+    LONG_LEASE, claim_permit, key, list_items, list_locks, proof_of, push, selector, take,
+};
 use super::{Options, Print, verdict};
 use bytes::Bytes;
 use std::time::{Duration, Instant};
@@ -28,14 +29,14 @@ impl Subject {
     /// get only the last.
     fn filled(size: u32, options: &Options) -> Self {
         let cluster = Cluster::start(1, options.pin);
-        state::fill_locks(&cluster, size);
-        state::fill_queues(&cluster, size - 1);
-        state::fill(&cluster, size, |n| {
+        populate::fill_locks(&cluster, size);
+        populate::fill_queues(&cluster, size - 1);
+        populate::fill(&cluster, size, |n| {
             push(key(&format!("{{_queue=\"q{n}\"}}")), Bytes::new())
         });
         let mut connection = cluster.leader().connect();
         for queue in [LIMITED, TAINTED, UNSELECTED] {
-            let channel = state::channel(queue, "b", size);
+            let channel = populate::channel(queue, "b", size);
             connection.call(&push(channel, Bytes::new()));
         }
         Self {
@@ -97,7 +98,7 @@ pub(super) fn run(options: &Options, print: Print<'_>) {
     }
     let _workers = subjects
         .each_ref()
-        .map(|it| state::idle_workers(&it.cluster));
+        .map(|it| populate::idle_workers(&it.cluster));
     let unrelated = claim_permit("tenant=\"c\"", LONG_LEASE);
     let name = "unrelated release, idle workers";
     print(compare(name, &mut subjects, options, &cycle(&unrelated)));

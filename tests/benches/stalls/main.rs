@@ -4,16 +4,16 @@
 mod cluster;
 mod connection;
 mod growth;
+mod longest_round;
 mod neighbours;
+mod populate;
 mod probe;
 mod requests;
-mod rounds;
-mod state;
 
 use clap::{Parser, ValueEnum};
 use cluster::Cluster;
+use populate::State;
 use rustix::process::{Resource, getrlimit, setrlimit};
-use state::State;
 use std::time::Duration;
 
 /// Takes a line of the report.
@@ -89,7 +89,7 @@ pub(crate) fn run(options: &Options, print: Print<'_>) {
     if has(Part::Rounds) || has(Part::Neighbours) {
         let cluster = Cluster::start(options.servers.into(), options.pin);
         let state = match has(Part::Rounds) {
-            true => rounds::run(&cluster, options, print),
+            true => longest_round::run(&cluster, options, print),
             false => State::fill(&cluster, options),
         };
         if has(Part::Neighbours) {

@@ -2,15 +2,14 @@
 
 use super::cluster::Cluster;
 use super::connection::PATIENCE;
+use super::populate::{self, LIMITED, State, set_tenant_limit};
 use super::probe::LoadEnd;
 use super::requests::{claim, key, lease, proof_of, push, sort_locks, take};
-use super::state::{self, LIMITED, State, set_tenant_limit};
 use super::{Options, Print, millis, verdict};
 use bytes::Bytes;
-use std::iter;
-use std::thread;
 use std::time::{Duration, Instant};
-use tenure_core::limits::PAGE_MAX;
+use std::{iter, thread};
+use tenure_core::base::limits::PAGE_MAX;
 use tenure_core::node::input::Ask;
 
 const RATIO_MAX: f64 = 3.0;
@@ -40,7 +39,7 @@ const NEIGHBOURS: [Neighbour; 5] = [
         beside(cluster, || state.wait_until_idle(cluster))
     }),
     ("large session closes", |cluster, state, options| {
-        let close = state::open_large_session(cluster, options.many());
+        let close = populate::open_large_session(cluster, options.many());
         beside(cluster, || {
             close();
             state.wait_until_idle(cluster);

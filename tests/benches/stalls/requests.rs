@@ -2,12 +2,12 @@
 
 use bytes::Bytes;
 use std::time::Duration;
-use tenure_core::limits::TTL_MS_MIN;
-use tenure_core::machine::answer::Answer;
-use tenure_core::machine::command::{Acquire, Life, Mode};
-use tenure_core::machine::key::Key;
-use tenure_core::machine::parts::Parts;
+use tenure_core::base::limits::TTL_MS_MIN;
 use tenure_core::node::input::{Ask, Proof, Query};
+use tenure_core::protocol::answer::Answer;
+use tenure_core::protocol::command::{Acquire, Life, Mode};
+use tenure_core::protocol::key::Key;
+use tenure_core::protocol::lock_set::Parts;
 use tenure_core::query::{ChannelOrder, Group, ItemQuery, Listing, Order, Paging, Selector};
 use tenure_core::wire::client::ServerMessage;
 

@@ -12,7 +12,7 @@ use tenure_client::{
 use tenure_rt::net::{Dialer, OnLoopback};
 use tenure_rt::sync::{mpsc, oneshot};
 use tenure_rt::tls::Connector;
-use tenure_rt::{belief, clock, lock, select, spawn, yield_now};
+use tenure_rt::{clock, lease_clock, lock, select, spawn, yield_now};
 
 /// The length of a step of the work under a lock.
 const STEP: Duration = Duration::from_millis(20);
@@ -67,7 +67,7 @@ impl Held {
 
     fn is_held(&mut self) -> bool {
         let until = self.guard().until();
-        until.is_none_or(|until| belief::now() < until)
+        until.is_none_or(|until| lease_clock::now() < until)
     }
 
     fn describe(&mut self) -> Value {

@@ -1,13 +1,13 @@
 //! The arguments that describe a claim, its mode, and the proof of a grant.
 
-use super::words::{duration, mode, name, part, permits, private_key, token, ttl, value};
+use super::parsers::{duration, mode, name, part, permits, private_key, token, ttl, value};
 use super::{Ttl, pairs, tags};
-use crate::holder;
+use crate::args::holder_name;
 use clap::{ArgGroup, Args};
 use std::time::Duration;
 use tenure_client::{Key, Mode, Part, Tags};
-use tenure_core::limits::PERMITS_MAX;
-use tenure_core::token::{PrivateKey, TokenText};
+use tenure_core::base::limits::PERMITS_MAX;
+use tenure_core::base::token::{PrivateKey, TokenText};
 
 /// The heading in the help for options that few users need.
 pub(crate) const ADVANCED: &str = "Advanced";
@@ -32,7 +32,7 @@ pub(crate) struct ClaimArgs {
     #[command(flatten)]
     pub(crate) share: Share,
     /// Name that others see as the holder; shortened to 128 bytes. Default: user, host, process and program.
-    #[arg(long, value_name = "TEXT", value_parser = holder::parse)]
+    #[arg(long, value_name = "TEXT", value_parser = holder_name::parse)]
     pub(crate) holder: Option<String>,
     /// Text to write on the lock, for other clients to read. Of several locks, the one that sorts first gets it.
     #[arg(long, value_name = "TEXT", value_parser = value)]

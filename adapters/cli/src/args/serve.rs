@@ -1,12 +1,12 @@
 //! The options of a server.
 
-use super::notify::NotifyArgs;
-use super::words::{duration, http};
-use crate::log::LogFormat;
+use super::parsers::{duration, http};
+use super::webhook::NotifyArgs;
+use crate::output::log::LogFormat;
 use clap::{ArgGroup, Args};
 use std::path::PathBuf;
 use std::time::Duration;
-use tenure_core::values::Address;
+use tenure_core::base::values::Address;
 use tenure_server::settings::host_name;
 
 // clap drops a `requires` if the required option conflicts with one that was given. So each option

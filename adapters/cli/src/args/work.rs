@@ -1,12 +1,12 @@
 //! The arguments of `work`.
 
-use super::pairs::{selector, short_name, tags};
-use super::words::{ttl, wait};
+use super::list_parsers::{selector, short_name, tags};
+use super::parsers::{ttl, wait};
 use super::{RunArgs, Ttl};
 use clap::Args;
 use std::time::Duration;
 use tenure_client::{ChannelOrder, Selector, Tags};
-use tenure_core::values::{is_longest_wait, keyword};
+use tenure_core::base::values::{is_longest_wait, keyword};
 
 /// The arguments of `work`.
 #[derive(Debug, Args)]
@@ -41,7 +41,7 @@ pub(crate) struct WorkArgs {
     #[arg(long, short, value_name = "TIME", default_value = "30s", value_parser = lease)]
     pub(crate) ttl: Duration,
     /// Name of the worker, for other users. Default: user, host, process and program.
-    #[arg(long, value_name = "TEXT", value_parser = crate::holder::parse)]
+    #[arg(long, value_name = "TEXT", value_parser = crate::args::holder_name::parse)]
     pub(crate) holder: Option<String>,
     #[command(flatten)]
     pub(crate) run: RunArgs,

@@ -1,8 +1,8 @@
 //! `lock --at-least`.
 
+use crate::commands::Service;
 use crate::limits::words;
-use crate::run::assert_fails;
-use crate::verbs::Service;
+use crate::runner::assert_fails;
 use serde_json::Value;
 
 fn remaining_ms(service: &Service, lock: &str) -> Option<u64> {

@@ -1,6 +1,6 @@
 //! `login`, `top` and `doctor` behind a TCP load balancer.
 
-use crate::advice::{ROOT, SecureServer, fails, shell, succeeds};
+use crate::suggested_commands::{ROOT, SecureServer, fails, shell, succeeds};
 use serde_json::Value;
 use std::net::{Ipv4Addr, SocketAddr};
 use tenure_tests::balancer::Balancer;

@@ -1,6 +1,6 @@
 //! `tenure bench` measures servers that it starts itself.
 
-use crate::run::{assert_fails, output};
+use crate::runner::{assert_fails, output};
 use rustix::process::Signal;
 use serde_json::Value;
 use std::process::Command;

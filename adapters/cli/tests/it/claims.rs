@@ -1,8 +1,8 @@
 //! The command line supports every kind of claim: sets of pairs, several locks at once, modes,
 //! permits.
 
-use crate::run::assert_fails;
-use crate::verbs::{Service, token_of, wait_until};
+use crate::commands::{Service, token_of, wait_until};
+use crate::runner::assert_fails;
 use serde_json::Value;
 use std::process::{Child, Stdio};
 

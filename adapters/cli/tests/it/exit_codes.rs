@@ -1,6 +1,6 @@
 //! One cause has one exit code, whichever command meets it.
 
-use crate::advice::{ROOT, SecureServer, shell, succeeds};
+use crate::suggested_commands::{ROOT, SecureServer, shell, succeeds};
 use std::path::Path;
 use std::process::Stdio;
 

@@ -1,6 +1,6 @@
 //! The HTTP interface of the running program, with a plain socket.
 
-use crate::run::{Running, assert_fails, free_ports, output};
+use crate::runner::{Running, assert_fails, free_ports, output};
 use std::io::{Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::time::Duration;
@@ -100,7 +100,7 @@ fn a_caller_that_waits_at_a_follower_gets_the_lock_after_the_leader_was_killed()
         move || exchange(&follower, &format!("POST {lock}?holder=bob&wait=60s"))
     });
     while !exchange(&follower, &format!("GET {lock}")).contains("\"waiting\":1}") {}
-    crate::run::signal("-KILL", pid);
+    crate::runner::signal("-KILL", pid);
     servers.line_with("has ended. Restart it");
     let answer = waiting.join().expect("it does not panic");
     assert!(answer.starts_with("HTTP/1.1 200 OK\r\n"), "{answer}");

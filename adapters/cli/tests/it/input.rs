@@ -1,8 +1,8 @@
 //! What people type means the same on the command line, over HTTP, in the native protocol and in
 //! permissions. Slips get a warning, and refusals an exit code that tells their kind.
 
+use crate::commands::Service;
 use crate::limits::words;
-use crate::verbs::Service;
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 use tenure_tests::http::Http;

@@ -1,7 +1,7 @@
 //! `limit`, and claims with `--limits`.
 
-use crate::run::assert_fails;
-use crate::verbs::{Service, start_locked, token_of, wait_until};
+use crate::commands::{Service, start_locked, token_of, wait_until};
+use crate::runner::assert_fails;
 use serde_json::{Value, json};
 use std::io::{BufRead as _, BufReader};
 

@@ -1,7 +1,7 @@
 //! Servers and commands with name servers that are slow, or do not answer.
 
-use crate::run::{Running, free_ports, output, tenure};
-use crate::verbs::wait_until;
+use crate::commands::wait_until;
+use crate::runner::{Running, free_ports, output, tenure};
 use std::fs;
 use std::process::Command;
 use tempfile::TempDir;
@@ -99,7 +99,7 @@ fn a_look_up_without_an_answer_delays_no_exit() {
         fs::exists(&asked).is_ok_and(|it| it)
     });
     let pid = server.child.id();
-    crate::run::signal("-TERM", pid);
-    wait_until("it exits", || !crate::verbs::is_alive(&pid.to_string()));
+    crate::runner::signal("-TERM", pid);
+    wait_until("it exits", || !crate::commands::is_alive(&pid.to_string()));
     assert!(server.child.wait().expect("it is a child").success());
 }

@@ -1,7 +1,7 @@
 //! Commands by which operators take locks and sessions from clients.
 
-use crate::run::assert_fails;
-use crate::verbs::{Service, read, start_locked, token_of, wait_until};
+use crate::commands::{Service, read, start_locked, token_of, wait_until};
+use crate::runner::assert_fails;
 use std::time::Duration;
 use tenure_client::{Client, Loss, Options, SessionOptions};
 

@@ -1,9 +1,9 @@
 //! Which processes `tenure lock` and `tenure work` end: all descendants of the command, and no
 //! others.
 
+use crate::commands::{Service, is_alive, read};
 use crate::limits::words;
-use crate::run::{Running, signal, signal_group};
-use crate::verbs::{Service, is_alive, read};
+use crate::runner::{Running, signal, signal_group};
 use std::fs;
 use std::io::Write as _;
 use std::os::unix::process::CommandExt as _;

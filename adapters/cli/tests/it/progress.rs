@@ -1,8 +1,8 @@
 //! Long work shows its progress on a terminal, and nowhere else.
 
-use crate::run::{free_ports, tenure};
+use crate::commands::Service;
+use crate::runner::{free_ports, tenure};
 use crate::terminal::Terminal;
-use crate::verbs::Service;
 use std::process::Command;
 use tenure_tests::members::Members;
 

@@ -2,7 +2,7 @@
 
 mod site;
 
-use crate::receiver::{head, header};
+use crate::webhook_receiver::{head, header};
 use rustix::process::Signal;
 use serde_json::Value;
 use site::{PAGE, SHORT, Site, WAITS, blocks, with};

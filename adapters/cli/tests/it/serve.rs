@@ -1,7 +1,7 @@
 //! `tenure serve`: it starts, reports errors, and a cluster of three survives the loss of one
 //! server.
 
-use crate::run::{Running, assert_fails, free_ports, output, signal, tenure};
+use crate::runner::{Running, assert_fails, free_ports, output, signal, tenure};
 use rustix::process::Signal;
 use std::fs;
 use std::net::TcpListener;

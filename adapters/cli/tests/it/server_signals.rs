@@ -1,8 +1,8 @@
 //! Signals that do not ask a server to stop.
 
-use crate::run::{Running, free_ports, output, signal};
+use crate::commands::{is_alive, read, wait_until};
+use crate::runner::{Running, free_ports, output, signal};
 use crate::terminal::Terminal;
-use crate::verbs::{is_alive, read, wait_until};
 use std::fs::{self, File};
 use std::process::Command;
 
@@ -17,7 +17,7 @@ fn sighup_reloads_certificates_and_the_signals_of_hooks_end_no_server() {
     );
     fs::write(&config, settings).expect("there is room");
     fs::create_dir(path("tls")).expect("there is room");
-    let mut serve = crate::run::tenure(&["serve", "--bootstrap", "--look-every", "1h"]);
+    let mut serve = crate::runner::tenure(&["serve", "--bootstrap", "--look-every", "1h"]);
     serve.args(["--config", &config]);
     let server = Running::run(serve.stderr(File::create(&log).expect("there is room")));
     let serves = || output(&["ls", "--root", &config]).status.success();

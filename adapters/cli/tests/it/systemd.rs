@@ -1,6 +1,6 @@
 //! The notify protocol of systemd, with a socket of the test in the place of systemd's.
 
-use crate::run::{free_ports, output, tenure};
+use crate::runner::{free_ports, output, tenure};
 use rustix::fs::{CWD, Mode, mkfifoat};
 use rustix::process::Signal;
 use std::fs;

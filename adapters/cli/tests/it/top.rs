@@ -1,9 +1,9 @@
 //! `top`, with and without a terminal.
 
-use crate::advice::{ROOT, SecureServer, succeeds};
-use crate::run::signal;
+use crate::commands::{Service, wait_until};
+use crate::runner::signal;
+use crate::suggested_commands::{ROOT, SecureServer, succeeds};
 use crate::terminal::Terminal;
-use crate::verbs::{Service, wait_until};
 use std::process::Stdio;
 
 /// A server with a client that waits for `busy`, and none for `quiet`.

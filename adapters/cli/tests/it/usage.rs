@@ -1,6 +1,6 @@
 //! What users of other command lines expect.
 
-use crate::verbs::Service;
+use crate::commands::Service;
 
 #[test]
 fn usual_verbs_and_leading_options_work() {
@@ -63,7 +63,7 @@ fn the_session_of_a_lock_has_the_name_of_its_holder() {
 #[cfg(feature = "long-tests")]
 #[test]
 fn process_1_ends_at_term_and_int() {
-    use crate::run::{Running, signal};
+    use crate::runner::{Running, signal};
     use std::process::Command;
     let unshare = || {
         let mut command = Command::new("unshare");
@@ -83,7 +83,7 @@ fn process_1_ends_at_term_and_int() {
         let first = std::fs::read_to_string(&children).expect("it runs");
         signal(name, first.trim().parse().expect("it has one child"));
         let has_ended = || std::fs::read_to_string(&children).is_ok_and(|it| it.is_empty());
-        crate::verbs::wait_until("it ends", has_ended);
+        crate::commands::wait_until("it ends", has_ended);
         assert_eq!(outer.child.wait().expect("it ends").code(), Some(code));
     }
 }

@@ -1,7 +1,7 @@
 //! Values as people type and paste them.
 
-use crate::run::{output, tenure};
-use crate::verbs::Service;
+use crate::commands::Service;
+use crate::runner::{output, tenure};
 
 #[test]
 fn a_list_and_a_token_are_read_as_they_are_pasted() {

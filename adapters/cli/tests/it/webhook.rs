@@ -1,7 +1,7 @@
 //! The webhook that tells a load balancer which servers are ready.
 
-use crate::receiver::{Authority, Posted, Receiver, header};
-use crate::run::{assert_fails, free_ports, output, tenure};
+use crate::runner::{assert_fails, free_ports, output, tenure};
+use crate::webhook_receiver::{Authority, Posted, Receiver, header};
 use rcgen::{BasicConstraints, CertificateParams, IsCa, KeyPair};
 use rustix::process::Signal;
 use serde_json::{Value, json};

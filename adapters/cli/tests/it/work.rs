@@ -1,8 +1,8 @@
 //! `push`, `work` and `items`.
 
+use crate::commands::{Service, is_alive, wait_until};
 use crate::limits::words;
-use crate::run::{Running, signal, signal_group};
-use crate::verbs::{Service, is_alive, wait_until};
+use crate::runner::{Running, signal, signal_group};
 use serde_json::{Value, json};
 use std::fs::{self, File};
 use std::os::unix::process::CommandExt as _;

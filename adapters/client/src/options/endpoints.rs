@@ -5,8 +5,8 @@ use std::future::Future;
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
+use tenure_core::base::values::{Address, AddressError, bare};
 use tenure_core::client::CONNECT_PATIENCE;
-use tenure_core::values::{Address, AddressError, bare};
 use tenure_rt::net::{Dialer, Stream};
 
 /// The default port for native clients.

@@ -5,7 +5,7 @@ use super::test;
 use crate::{Client, Options};
 use bytes::BytesMut;
 use std::net::{Ipv4Addr, SocketAddr};
-use tenure_core::wire::client::numbers;
+use tenure_core::wire::client::opcodes;
 use tenure_rt::net::Listener;
 use tenure_rt::spawn;
 
@@ -46,5 +46,5 @@ fn a_client_goes_from_the_http_port_to_the_next_one_without_a_wait() {
 #[test]
 fn the_probe_is_an_unassigned_register() {
     let [high, low, ..] = *Options::PORT_PROBE;
-    assert_eq!(numbers::kind(u16::from_be_bytes([high, low])), None);
+    assert_eq!(opcodes::kind(u16::from_be_bytes([high, low])), None);
 }

@@ -9,10 +9,12 @@ use std::io::{self, Write};
 use std::path::Path;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
+use tenure_core::base::ids::{
+    Ballot, ClusterId, Epoch, Incarnation, NodeId, RecordNo, Round, Slot,
+};
+use tenure_core::base::time::ClusterTime;
 use tenure_core::entry::{Entry, EntryKind};
-use tenure_core::ids::{Ballot, ClusterId, Epoch, Incarnation, NodeId, RecordNo, Round, Slot};
 use tenure_core::replica::record::Record;
-use tenure_core::time::ClusterTime;
 use tenure_disk::{Disk, DiskError, DiskOptions, Owner};
 
 const OWNER: Owner = Owner {

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use std::fs::File;
 use std::path::Path;
 use tempfile::TempDir;
-use tenure_core::ids::{ClusterId, Epoch, Incarnation, NodeId, Round};
+use tenure_core::base::ids::{ClusterId, Epoch, Incarnation, NodeId, Round};
 use tenure_core::wal::Sizes;
 
 fn ballot(round: u64) -> Ballot {

@@ -8,10 +8,12 @@
 
 use bytes::Bytes;
 use std::path::Path;
+use tenure_core::base::ids::{
+    Ballot, ClusterId, Epoch, Incarnation, NodeId, RecordNo, Round, Slot,
+};
+use tenure_core::base::time::ClusterTime;
 use tenure_core::entry::{Entry, EntryKind};
-use tenure_core::ids::{Ballot, ClusterId, Epoch, Incarnation, NodeId, RecordNo, Round, Slot};
 use tenure_core::replica::record::{Record, Recovered};
-use tenure_core::time::ClusterTime;
 use tenure_core::wal::Sizes;
 use tenure_disk::{Disk, DiskError, DiskOptions, Opening, Owner};
 

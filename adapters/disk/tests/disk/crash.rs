@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::mpsc::sync_channel;
 use tempfile::TempDir;
-use tenure_core::ids::{ClusterId, NodeId, RecordNo, Seed};
-use tenure_core::rng::Rng;
+use tenure_core::base::ids::{ClusterId, NodeId, RecordNo, Seed};
+use tenure_core::base::rng::Rng;
 use tenure_disk::{Disk, DiskOptions, FileEvent, Owner};
 
 const ATOM: usize = 512;
@@ -84,7 +84,7 @@ fn every_crash_image_gives_the_synced_groups_and_at_most_the_next() {
             FileEvent::Renamed { to, .. } if !to.ends_with("log-end") => {
                 files.0.insert(to.clone(), vec![0; 64 << 10]);
             }
-            // The superblock is copied as it is at the end, and `log-end` is left out. `images.rs`
+            // The superblock is copied as it is at the end, and `log-end` is left out. `crash_images.rs`
             // tests them in every state.
             FileEvent::Created(_)
             | FileEvent::Renamed { .. }

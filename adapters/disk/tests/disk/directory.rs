@@ -4,16 +4,15 @@ use crate::common::{
     INCARNATION, OWNER, accepted, ballot, begin, entry, format, fresh, load, open, put, slots, tiny,
 };
 use bytes::Bytes;
-use std::fs;
-use std::io;
 use std::sync::mpsc::Receiver;
 use std::time::Duration;
+use std::{fs, io};
 use tempfile::TempDir;
+use tenure_core::base::ids::{Boot, ClusterId, NodeId, RecordNo, SegmentNo, Slot};
+use tenure_core::base::time::ClusterTime;
 use tenure_core::entry::{Entry, EntryKind};
-use tenure_core::ids::{Boot, ClusterId, NodeId, RecordNo, SegmentNo, Slot};
 use tenure_core::machine::Machine;
 use tenure_core::replica::record::Record;
-use tenure_core::time::ClusterTime;
 use tenure_disk::{Disk, DiskError, DiskOptions, FileEvent, Opening, Owner, Space};
 
 #[test]

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 use tempfile::TempDir;
-use tenure_core::ids::{Slot, SnapshotId};
+use tenure_core::base::ids::{Slot, SnapshotId};
 use tenure_core::wal::Sizes;
 use tenure_disk::{Disk, DiskError, DiskOptions, Kept, Opening, SnapshotFiles, Space};
 

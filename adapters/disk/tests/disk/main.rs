@@ -1,12 +1,12 @@
 //! Tests of the disk adapter with real files.
 
-mod cold;
 mod common;
 mod crash;
+mod crash_images;
 mod directory;
-mod failing;
 mod full;
-mod images;
+mod io_errors;
+mod reclaimed_pages;
 #[path = "../../../../tests/src/skip.rs"]
 #[expect(unreachable_pub, reason = "the file belongs to a library")]
 mod skip;

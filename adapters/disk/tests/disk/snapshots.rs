@@ -4,7 +4,7 @@ use crate::common::{accepted, ballot, begin, fresh, load, open, put, slots};
 use std::fs;
 use std::path::Path;
 use tempfile::TempDir;
-use tenure_core::ids::{RecordNo, SegmentNo, Slot, SnapshotId};
+use tenure_core::base::ids::{RecordNo, SegmentNo, Slot, SnapshotId};
 use tenure_core::replica::record::Recovered;
 use tenure_disk::{Disk, DiskError, Kept, SnapshotFiles};
 

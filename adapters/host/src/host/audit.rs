@@ -1,11 +1,11 @@
 //! Writes the log target `audit`: refusals, what clients with the token key did, and changes of users.
 
-use crate::seldom::Seldom;
+use crate::log_rate_limit::Seldom;
+use tenure_core::base::ids::{ChangeId, TraceId};
+use tenure_core::base::time::HostTime;
 use tenure_core::config::{AppliedChange, Change, Right, Shared};
-use tenure_core::ids::{ChangeId, TraceId};
-use tenure_core::machine::key::{Key, locks_text};
 use tenure_core::node::output::{Audited, DeniedTarget, Finding, Forbidden};
-use tenure_core::time::HostTime;
+use tenure_core::protocol::key::{Key, locks_text};
 use tracing::field::display;
 use tracing::{Level, enabled};
 
@@ -149,10 +149,10 @@ fn changed(shared: &Shared, past: &AppliedChange) {
 #[cfg(test)]
 mod tests {
     use super::Audit;
+    use tenure_core::base::ids::{ClusterId, NodeId, Slot, TraceId};
+    use tenure_core::base::time::{ClusterTime, HostTime};
     use tenure_core::config::{Change, Enforcement, Member, Shared, Verb};
-    use tenure_core::ids::{ClusterId, NodeId, Slot, TraceId};
     use tenure_core::node::output::{Audited, Finding};
-    use tenure_core::time::{ClusterTime, HostTime};
 
     /// No log is written in this test, as with a level of `warn`.
     #[test]

@@ -6,11 +6,11 @@ use crate::log::Log;
 use crate::metrics::as_gauge;
 use crate::node_sender::{FromCaller, FromPeer};
 use crate::peers::Peers;
-use tenure_core::ids::Tag;
+use tenure_core::base::ids::Tag;
+use tenure_core::base::time::HostTime;
 use tenure_core::machine::OlderCount;
 use tenure_core::node::input::Input;
 use tenure_core::replica::message::Message;
-use tenure_core::time::HostTime;
 use tenure_rt::clock;
 
 /// The cost after which a round takes no further message of a peer, and no further request. A plain

@@ -5,7 +5,7 @@ use super::intake::{CALLER_EVENTS_MAX, ROUND_COST_MAX};
 use crate::SyncMode;
 use crate::tests::{Disk, Rig, Script, Words, caller, request, start_with, test};
 use std::time::Duration;
-use tenure_core::ids::{Boot, Epoch, NodeId, SessionId, TraceId, ZoneId};
+use tenure_core::base::ids::{Boot, Epoch, NodeId, SessionId, TraceId, ZoneId};
 use tenure_core::node::Secrets;
 use tenure_core::node::input::{Ask, Input, Request};
 use tenure_core::node::output::Halt;

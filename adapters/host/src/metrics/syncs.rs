@@ -6,7 +6,7 @@ use prometheus::{Gauge, Histogram, Registry};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
-use tenure_core::time::HostTime;
+use tenure_core::base::time::HostTime;
 use tenure_rt::clock;
 
 /// How many syncs the median covers. A single slow sync does not change it.

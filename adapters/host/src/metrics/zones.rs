@@ -7,8 +7,8 @@
 use super::{LONG, VALID, counters, shown};
 use prometheus::{Histogram, HistogramOpts, HistogramVec, IntCounter, Registry};
 use std::collections::BTreeMap;
+use tenure_core::base::ids::ZoneId;
 use tenure_core::config::Shared;
-use tenure_core::ids::ZoneId;
 use tenure_core::machine::{Ended, What};
 
 /// The metrics of a zone.

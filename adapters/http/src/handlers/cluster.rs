@@ -1,12 +1,12 @@
 //! The servers of the cluster, and which of them leads.
 
 use crate::context::{Context, unexpected};
-use crate::document::{documents, ok};
 use crate::handlers::config::role;
-use crate::params::requests;
-use crate::problem::{Answered, Problem};
+use crate::request::params::requests;
+use crate::response::document::{documents, ok};
+use crate::response::problem::{Answered, Problem};
+use tenure_core::base::ids::NodeId;
 use tenure_core::config::{Config, Member, Role};
-use tenure_core::ids::NodeId;
 use tenure_core::node::input::{Admin, Ask};
 use tenure_core::node::output::Reply;
 

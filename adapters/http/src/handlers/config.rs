@@ -1,27 +1,29 @@
 //! Requests about the shared configuration: read it, read its history, and change it.
 
-use crate::configure::{hash, is_alone, marked};
 use crate::context::{Context, unexpected};
-use crate::document::{documents, labelled};
+use crate::handlers::config::change::{hash, is_alone, marked};
 use crate::handlers::users::{RightBody, RuleBody};
-use crate::keys::to_hex;
-use crate::params::{Inspect, requests};
-use crate::problem::{Answered, Problem};
+use crate::request::keys::to_hex;
+use crate::request::params::{Inspect, requests};
+use crate::response::document::{documents, labelled};
+use crate::response::problem::{Answered, Problem};
 use schemars::JsonSchema;
 use serde::Serialize;
 use std::iter::zip;
 use std::num::NonZeroU32;
+use tenure_core::base::ids::ZoneId;
+use tenure_core::base::time::ClusterTime;
+use tenure_core::base::values::Address;
 use tenure_core::config::{
     Access, AppliedChange, Change, Enforcement, Invite, Member, PlannedRole, Quota, Role, Shared,
     Zone,
 };
-use tenure_core::ids::ZoneId;
-use tenure_core::machine::Used;
 use tenure_core::node::input::Query;
 use tenure_core::node::output::Reply;
-use tenure_core::time::ClusterTime;
-use tenure_core::values::Address;
+use tenure_core::query::Used;
 use tenure_rt::clock::millis;
+
+pub(crate) mod change;
 
 requests! {
     PolicyParams { members_min, leader_location, rights, by }

@@ -1,19 +1,19 @@
 //! Past and future events of locks.
 
-use crate::answer_limit::no_room;
 use crate::context::{Context, unexpected};
-use crate::cursor::PAGE_DEFAULT;
-use crate::document::{ModeBody, documents, fence_of, labelled, lossy, ok, ticket_of};
-use crate::params::{Events, selection};
-use crate::problem::{Answered, Problem};
+use crate::request::cursor::PAGE_DEFAULT;
+use crate::request::params::{Events, selection};
+use crate::response::document::{ModeBody, documents, fence_of, labelled, lossy, ok, ticket_of};
+use crate::response::memory_limit::no_room;
+use crate::response::problem::{Answered, Problem};
 use bytes::Bytes;
 use std::borrow::Cow;
-use tenure_core::machine::key::{Key, path_prefix};
+use tenure_core::base::time::ClusterTime;
+use tenure_core::base::values::Span;
 use tenure_core::node::input::{Ask, Query, Watch, Watched};
 use tenure_core::node::output::Reply;
+use tenure_core::protocol::key::{Key, path_prefix};
 use tenure_core::query::{EventPage, EventQuery, Scope, Selector, Transition};
-use tenure_core::time::ClusterTime;
-use tenure_core::values::Span;
 use tenure_rt::clock::millis;
 
 documents! {

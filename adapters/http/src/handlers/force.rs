@@ -1,17 +1,17 @@
 //! Requests with which operators take a lock from its holder, or end another client's session.
 
 use crate::context::{Context, respond, unexpected};
-use crate::document::{documents, lossy, texts};
-use crate::params::requests;
-use crate::problem::{Answered, Problem, refuse_if};
+use crate::request::params::requests;
+use crate::response::document::{documents, lossy, texts};
+use crate::response::problem::{Answered, Problem, refuse_if};
 use std::borrow::Cow;
-use tenure_core::ids::{Fence, SessionId};
-use tenure_core::machine::answer::Answer;
-use tenure_core::machine::command::{self, Cause};
-use tenure_core::machine::key::Key;
+use tenure_core::base::ids::{Fence, SessionId};
+use tenure_core::base::values::Span;
 use tenure_core::node::input::{Ask, Query};
 use tenure_core::node::output::Reply;
-use tenure_core::values::Span;
+use tenure_core::protocol::answer::Answer;
+use tenure_core::protocol::command::{self, Cause};
+use tenure_core::protocol::key::Key;
 
 requests! {
     ForceParams { fence, reason, by, hard }

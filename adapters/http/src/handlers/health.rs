@@ -1,22 +1,24 @@
 //! The health of this server, for supervisors and load balancers, and its public data.
 
-use crate::body::Response;
 use crate::context::{Context, unexpected};
-use crate::document::{documents, of_kind, ok, plain};
-use crate::params::Ignored;
-use crate::problem::{Answered, Problem};
-use crate::receipt::KeySet;
+use crate::request::params::Ignored;
+use crate::response::document::{documents, of_kind, ok, plain};
+use crate::response::problem::{Answered, Problem};
+use crate::response::receipt::KeySet;
+use crate::transport::body::Response;
 use http::{HeaderValue, StatusCode};
 use prometheus::{TEXT_FORMAT, TextEncoder};
 use std::time::Duration;
-use tenure_core::ids::Slot;
-use tenure_core::machine::command::{Acquire, Life, Mode};
-use tenure_core::machine::key::Key;
-use tenure_core::machine::parts::Parts;
+use tenure_core::base::ids::Slot;
 use tenure_core::node::input::{Ask, Query};
 use tenure_core::node::output::{Failure, Reply};
+use tenure_core::protocol::command::{Acquire, Life, Mode};
+use tenure_core::protocol::key::Key;
+use tenure_core::protocol::lock_set::Parts;
 use tenure_core::wire::codes;
 use tenure_rt::clock;
+
+pub(crate) mod readiness;
 
 /// How long a readiness check may take.
 const READY_PATIENCE: Duration = Duration::from_secs(1);

@@ -1,20 +1,20 @@
 //! Limits and their overrides: set, show, list and remove them, and explain a claim for them.
 
 use crate::context::{Context, refused, respond, unexpected};
-use crate::document::{JSON, document, documents, labelled, ok};
-use crate::explain::dry_run;
-use crate::fields::RawField;
-use crate::limit_use::LimitBody;
-use crate::params::{FieldSpec, Inspect, Label, RequestFields, Set, requests};
-use crate::problem::{Answered, Problem, refuse_if};
-use crate::willow;
+use crate::request::fields::RawField;
+use crate::request::params::{FieldSpec, Inspect, Label, RequestFields, Set, requests};
+use crate::request::willow_json;
+use crate::response::document::{JSON, document, documents, labelled, ok};
+use crate::response::explain::dry_run;
+use crate::response::limit_bodies::LimitBody;
+use crate::response::problem::{Answered, Problem, refuse_if};
 use http::StatusCode;
-use tenure_core::ids::Slot;
-use tenure_core::machine::answer::{Answer, Refusal};
-use tenure_core::machine::command::{Acquire, Client};
-use tenure_core::machine::key::{Key, check_name};
+use tenure_core::base::ids::Slot;
 use tenure_core::node::input::{Ask, Query};
 use tenure_core::node::output::{Failure, Reply};
+use tenure_core::protocol::answer::{Answer, Refusal};
+use tenure_core::protocol::command::{Acquire, Client};
+use tenure_core::protocol::key::{Key, check_name};
 use tenure_core::query::{LimitQuery, LimitView, Paging, RowPage};
 
 /// The overrides that are shown with their limit.
@@ -40,12 +40,18 @@ impl RequestFields for LimitOrRule {
     fn set(&mut self, name: &str, label: Label, value: RawField<'_>) -> Set {
         match name {
             "GroupBy" => self.fields.set("group", Some("GroupBy"), value),
-            "Limit" => self.fields.set("max", Some("Limit"), willow::max(value)),
+            "Limit" => self
+                .fields
+                .set("max", Some("Limit"), willow_json::max(value)),
             "Name" => Some(value.text("Name").map(|it| self.name = Some(it.into()))),
             // Willow's own description has the second spelling.
             "Selection" | "Seletion" => {
                 let detail = "it must be {}: a pair with a value in the group selects claims";
-                Some(refuse_if(!willow::selects_all(&value), "Selection", detail))
+                Some(refuse_if(
+                    !willow_json::selects_all(&value),
+                    "Selection",
+                    detail,
+                ))
             }
             _ => self.fields.set(name, label, value),
         }

@@ -1,25 +1,24 @@
 //! Locks: take, renew, convert, release, show and list them.
 
-use crate::answers::{self, ConvertedBody, LocksBody, ReleasedBody, RenewedBody};
-use crate::any;
-use crate::caller::has_number;
-use crate::claims::locks_of;
-use crate::connected;
 use crate::context::{Context, respond, unexpected};
-use crate::cursor::{LastLock, PAGE_DEFAULT};
-use crate::document::{labelled, ok};
+use crate::handlers::acquire::claim::locks_of;
+use crate::handlers::acquire::{any_of, connection_lock};
 use crate::handlers::limits;
-use crate::params::{ClaimOnOne, ClaimParams, Inspect, Lives, requests, selection};
-use crate::problem::{Answered, Problem, refuse_if};
+use crate::handlers::lock_bodies::{self, ConvertedBody, LocksBody, ReleasedBody, RenewedBody};
+use crate::handlers::retry_identity::has_number;
+use crate::request::cursor::{LastLock, PAGE_DEFAULT};
+use crate::request::params::{ClaimOnOne, ClaimParams, Inspect, Lives, requests, selection};
+use crate::response::document::{labelled, ok};
+use crate::response::problem::{Answered, Problem, refuse_if};
 use bytes::Bytes;
-use tenure_core::machine::answer::Answer;
-use tenure_core::machine::command::Client;
-use tenure_core::machine::key::{Key, path_prefix};
-use tenure_core::machine::parts::Parts;
+use tenure_core::base::values::Span;
 use tenure_core::node::input::{Ask, Query};
 use tenure_core::node::output::Reply;
+use tenure_core::protocol::answer::Answer;
+use tenure_core::protocol::command::Client;
+use tenure_core::protocol::key::{Key, path_prefix};
+use tenure_core::protocol::lock_set::Parts;
 use tenure_core::query::Listing;
-use tenure_core::values::Span;
 
 requests! {
     /// A renewal or a conversion.
@@ -35,9 +34,9 @@ pub(crate) async fn acquire(context: Context, on_one: Box<ClaimOnOne>) -> Answer
 }
 
 pub(crate) async fn acquire_many(context: Context, mut claim: Box<ClaimParams>) -> Answered {
-    any::check(&claim)?;
+    any_of::check(&claim)?;
     let locks = if claim.any.is_some() && claim.all.is_none() {
-        any::found(&context, &mut claim).await?
+        any_of::found(&context, &mut claim).await?
     } else {
         let key = claim.key_values.take();
         claim.locks(key)?
@@ -78,7 +77,7 @@ pub(crate) async fn take(context: Context, locks: Parts, claim: Box<ClaimParams>
         None => Vec::new(),
     };
     if is_connected {
-        return Box::pin(connected::acquire(&context, acquire, warnings)).await;
+        return Box::pin(connection_lock::acquire(&context, acquire, warnings)).await;
     }
     let wait_ms = acquire.wait_ms;
     let mut call = context.call(client, Ask::Acquire(acquire))?;
@@ -186,7 +185,7 @@ pub(crate) async fn show(context: Context, fields: Box<Inspect>) -> Answered {
     let is_stale = fields.stale.unwrap_or_default();
     let key = context.key();
     match context.read(Query::Inspect { key }.ask(is_stale)).await? {
-        Reply::Lock { view, slot, .. } => Ok(labelled(answers::lock(&view, slot), is_stale)),
+        Reply::Lock { view, slot, .. } => Ok(labelled(lock_bodies::lock(&view, slot), is_stale)),
         reply => Err(unexpected(reply)),
     }
 }

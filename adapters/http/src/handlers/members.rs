@@ -3,26 +3,26 @@
 //! No such request changes the voters at once. A new member first learns what the others have, and
 //! votes from a later epoch on (`docs/CONSENSUS.md`).
 
-use crate::configure::{hash, marked};
 use crate::context::{Context, refused};
-use crate::document::{documents, ok};
-use crate::keys::to_hex;
-use crate::params::{ChangeParams, ROLES, requests};
-use crate::problem::{Answered, Problem};
-use crate::secure::Secure;
+use crate::handlers::config::change::{hash, marked};
+use crate::request::authentication::Secure;
+use crate::request::keys::to_hex;
+use crate::request::params::{ChangeParams, ROLES, requests};
+use crate::response::document::{documents, ok};
+use crate::response::problem::{Answered, Problem};
 use sha2::{Digest as _, Sha256};
 use std::mem::take;
+use tenure_core::base::ids::{NodeId, Slot};
+use tenure_core::base::level::Level;
+use tenure_core::base::time::ClusterTime;
+use tenure_core::base::values::{self, Invitation, Span};
 use tenure_core::config::{
     Change, ConfigVersion, Member, PlannedRole, Principal, Role, Shared, UsedInvite,
 };
-use tenure_core::ids::{NodeId, Slot};
-use tenure_core::machine::answer::{Answer, Refusal};
-use tenure_core::machine::command::{Client, Configure};
-use tenure_core::machine::level::Level;
 use tenure_core::node::input::{Admin, Ask};
 use tenure_core::node::output::Failure;
-use tenure_core::time::ClusterTime;
-use tenure_core::values::{self, Invitation, Span};
+use tenure_core::protocol::answer::{Answer, Refusal};
+use tenure_core::protocol::command::{Client, Configure};
 use tenure_core::wire::codes::{self, Code};
 use tenure_host::log_refused_credential;
 use tenure_rt::tls::User;

@@ -7,25 +7,25 @@
 //! session's claims cannot name a `public_key`: any client with the secret of the session could
 //! read the token.
 
-use crate::answers::GrantBody;
 use crate::context::{Context, heard, refused, respond, unexpected};
-use crate::cursor::{Cursors, PAGE_DEFAULT};
-use crate::document::{documents, labelled, lossy, ok, texts};
+use crate::handlers::acquire::wait::location;
+use crate::handlers::lock_bodies::GrantBody;
 use crate::handlers::tickets::WaitingBody;
-use crate::params::{Lives, requests};
-use crate::problem::{Answered, Problem};
-use crate::waits::location;
+use crate::request::cursor::{Cursors, PAGE_DEFAULT};
+use crate::request::params::{Lives, requests};
+use crate::response::document::{documents, labelled, lossy, ok, texts};
+use crate::response::problem::{Answered, Problem};
 use bytes::Bytes;
 use std::borrow::Cow;
-use tenure_core::ids::{Fence, SessionId};
-use tenure_core::limits::TTL_MS_DEFAULT;
-use tenure_core::machine::answer::{Answer, Grant, Taken};
-use tenure_core::machine::command::Client;
-use tenure_core::machine::identifier::{canonical, pairs};
+use tenure_core::base::ids::{Fence, SessionId};
+use tenure_core::base::limits::TTL_MS_DEFAULT;
+use tenure_core::base::token::{SessionText, Token, TokenText};
 use tenure_core::node::input::{Ask, Query};
 use tenure_core::node::output::Reply;
+use tenure_core::protocol::answer::{Answer, Grant, Taken};
+use tenure_core::protocol::command::Client;
+use tenure_core::protocol::session_name::{canonical, pairs};
 use tenure_core::query::{SessionContents, SessionPage, SessionQuery, SessionView};
-use tenure_core::token::{SessionText, Token, TokenText};
 
 requests! {
     OpenSession { ttl, identifier, threads }

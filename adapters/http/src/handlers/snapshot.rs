@@ -1,9 +1,9 @@
 //! A backup of the cluster's state.
 
-use crate::body::Body;
 use crate::context::{Context, unexpected};
-use crate::document::of_kind;
-use crate::problem::{Answered, Problem};
+use crate::response::document::of_kind;
+use crate::response::problem::{Answered, Problem};
+use crate::transport::body::Body;
 use bytes::Bytes;
 use http::{HeaderValue, StatusCode};
 use hyper::body::{Body as HttpBody, Frame, SizeHint};

@@ -1,25 +1,25 @@
 //! The status of each server, as that server reports it. These are the numbers of the metrics, for
 //! people and their tools.
 
-use crate::ask::{Ask as Asked, ask_at};
-use crate::configure::hash;
+use crate::client::{Ask as Asked, ask_at};
 use crate::context::{AppState, Context};
-use crate::document::{documents, plain};
+use crate::handlers::config::change::hash;
 use crate::handlers::config::role;
-use crate::keyring::Keyring;
-use crate::problem::{Answered, Problem};
+use crate::response::document::{documents, plain};
+use crate::response::problem::{Answered, Problem};
+use crate::state::keyring::Keyring;
 use prometheus::proto::{Metric, MetricFamily};
 use serde::Deserialize;
 use serde_json::value::to_raw_value;
 use std::time::Duration;
+use tenure_core::base::ids::{NodeId, TraceId};
+use tenure_core::base::level::Level;
 use tenure_core::config::{Config, Member};
-use tenure_core::ids::{NodeId, TraceId};
-use tenure_core::machine::level::Level;
 use tenure_core::node::input::Ask;
 use tenure_core::node::output::{Failure, Reply};
-use tenure_rt::clock::millis;
+use tenure_rt::clock::{self, millis};
 use tenure_rt::net::Dialer;
-use tenure_rt::{clock, spawn};
+use tenure_rt::spawn;
 
 /// How long a server may take to report its status.
 const PATIENCE: Duration = Duration::from_secs(1);

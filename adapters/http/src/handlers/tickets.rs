@@ -1,25 +1,24 @@
 //! Waiting claims: list them, show their positions, and cancel them.
 
-use crate::answers::WaiterBody;
-use crate::caller::has_number;
 use crate::context::{Context, respond, unexpected};
-use crate::cursor::{Cursors, PAGE_DEFAULT};
-use crate::document::{documents, fence_of, labelled, lossy, ok, ticket_of};
-use crate::params::requests;
-use crate::problem::{Answered, Problem};
+use crate::handlers::lock_bodies::WaiterBody;
+use crate::handlers::retry_identity::has_number;
+use crate::request::cursor::{Cursors, PAGE_DEFAULT};
+use crate::request::params::requests;
+use crate::response::document::{documents, fence_of, labelled, lossy, ok, ticket_of};
+use crate::response::problem::{Answered, Problem};
 use bytes::Bytes;
 use std::borrow::Cow;
-use tenure_core::ids::{SessionId, TicketId};
-use tenure_core::limits::SESSION_SHOWN_MAX;
-use tenure_core::machine::answer::{Answer, Refusal};
-use tenure_core::machine::key::path_prefix;
-use tenure_core::machine::limit::LimitFull;
+use tenure_core::base::ids::{SessionId, TicketId};
+use tenure_core::base::limits::SESSION_SHOWN_MAX;
+use tenure_core::base::values::Span;
 use tenure_core::node::input::{Ask, Query, Watch, Watched};
 use tenure_core::node::output::Reply;
+use tenure_core::protocol::answer::{Answer, LimitFull, Refusal};
+use tenure_core::protocol::key::path_prefix;
 use tenure_core::query::{
     BlockedView, BlockerView, PlaceView, TicketPage, TicketQuery, WaitingView, including_reserved,
 };
-use tenure_core::values::Span;
 use tenure_core::wire::codes;
 
 requests! {

@@ -1,26 +1,26 @@
 //! Users, their API keys and their rights.
 
-use crate::configure::{hash, marked};
 use crate::context::{Context, unexpected};
-use crate::credentials::KEY_PREFIX;
-use crate::document::{documents, labelled, ok};
-use crate::keyring::Keyring;
-use crate::keys::to_hex;
-use crate::params::{ChangeParams, Inspect, requests};
-use crate::problem::{Answered, Problem, refuse_if};
+use crate::handlers::config::change::{hash, marked};
+use crate::request::credentials::KEY_PREFIX;
+use crate::request::keys::to_hex;
+use crate::request::params::{ChangeParams, Inspect, requests};
+use crate::response::document::{documents, labelled, ok};
+use crate::response::problem::{Answered, Problem, refuse_if};
+use crate::state::keyring::Keyring;
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
 use std::time::Duration;
+use tenure_core::base::ids::ZoneId;
+use tenure_core::base::limits::API_KEY_MS_MAX;
+use tenure_core::base::time::ClusterTime;
+use tenure_core::base::values::Span;
 use tenure_core::config::{
     ApiKeyRecord, Change, ConfigVersion, KeyHash, Right, Rule, Shared, UserQuota, Verb,
 };
-use tenure_core::ids::ZoneId;
-use tenure_core::limits::API_KEY_MS_MAX;
-use tenure_core::machine::key::{locks_named, locks_text};
 use tenure_core::node::input::Ask;
 use tenure_core::node::output::{Failure, Reply};
-use tenure_core::time::ClusterTime;
-use tenure_core::values::Span;
+use tenure_core::protocol::key::{locks_named, locks_text};
 use tenure_rt::clock::millis;
 use tenure_rt::tls::Enrolled;
 

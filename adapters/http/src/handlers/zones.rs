@@ -1,9 +1,9 @@
 //! Zones: their limits, and what their clients may begin.
 
-use crate::configure::is_alone;
 use crate::context::Context;
-use crate::params::requests;
-use crate::problem::Answered;
+use crate::handlers::config::change::is_alone;
+use crate::request::params::requests;
+use crate::response::problem::Answered;
 use tenure_core::config::{Change, Quota, Shared};
 
 requests! {

@@ -1,12 +1,12 @@
 //! Every exceeded limit and every invalid field gets an error that names the field.
 
-use super::world::{World, test};
+use super::test_server::{World, test};
 use http::Method as M;
 use std::sync::Arc;
 use std::time::Duration;
-use tenure_core::ids::{Slot, TicketId};
-use tenure_core::machine::answer::Answer;
+use tenure_core::base::ids::{Slot, TicketId};
 use tenure_core::node::output::{Failure, Reply};
+use tenure_core::protocol::answer::Answer;
 use tenure_rt::{clock, spawn, yield_now};
 
 const JSON: &str = "content-type: application/json";

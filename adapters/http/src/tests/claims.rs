@@ -1,8 +1,8 @@
 //! Claims that are signed, and claims and lists in round robin.
 
-use super::world::{Got, World, test};
+use super::test_server::{Got, World, test};
 use http::Method as M;
-use tenure_core::token::PrivateKey;
+use tenure_core::base::token::PrivateKey;
 
 async fn claim(world: &World, query: &str, body: &str) -> Got {
     let (address, json) = (

@@ -1,6 +1,6 @@
 //! The shared configuration over HTTP.
 
-use super::world::{World, test};
+use super::test_server::{World, test};
 use http::Method;
 
 async fn patch(world: &World, address: &str, headers: &[&str]) -> (u16, String) {

@@ -1,6 +1,6 @@
 //! Conversion of a grant.
 
-use super::world::{Got, World, test};
+use super::test_server::{Got, World, test};
 use http::Method as M;
 use std::sync::Arc;
 use tenure_rt::spawn;

@@ -1,26 +1,26 @@
 //! The content of documents, and the status of each error.
 
-use super::world::bytes_of;
-use super::world::token;
-use crate::answers::{self, LocksBody, ReleasedBody, RenewedBody, WrittenBody};
-use crate::body::Response;
-use crate::cursor::Cursors;
-use crate::document::ok;
-use crate::handlers::cluster;
-use crate::handlers::health;
-use crate::problem::{Problem, status_of};
+use super::test_server::{bytes_of, token};
+use crate::handlers::lock_bodies::{self, LocksBody, ReleasedBody, RenewedBody, WrittenBody};
+use crate::handlers::{cluster, health};
+use crate::request::cursor::Cursors;
+use crate::response::document::ok;
+use crate::response::problem::{Problem, status_of};
+use crate::transport::body::Response;
 use bytes::Bytes;
 use std::fmt::Write;
+use tenure_core::base::ids::{
+    ClusterId, Fence, NodeId, SessionId, Slot, TicketId, Version, ZoneId,
+};
+use tenure_core::base::token::TokenText;
 use tenure_core::config::{Config, Role};
-use tenure_core::ids::{ClusterId, Fence, NodeId, SessionId, Slot, TicketId, Version, ZoneId};
-use tenure_core::machine::answer::{Blocker, Grant, Refusal, Table};
-use tenure_core::machine::command::{Life, Mode};
-use tenure_core::machine::key::{Key, Value};
-use tenure_core::machine::parts::Parts;
-use tenure_core::machine::tags::Tags;
 use tenure_core::node::output::{Failure, NotReady, Reply};
+use tenure_core::protocol::answer::{Blocker, Grant, Refusal, Table};
+use tenure_core::protocol::command::{Life, Mode};
+use tenure_core::protocol::key::{Key, Value};
+use tenure_core::protocol::lock_set::Parts;
+use tenure_core::protocol::tags::Tags;
 use tenure_core::query::{CardView, HolderView, LockView, Order, Page, WaiterView};
-use tenure_core::token::TokenText;
 use tenure_core::wire::codes;
 use tenure_rt::block_on;
 
@@ -147,23 +147,23 @@ fn granted() -> Vec<(&'static str, Response)> {
     vec![
         (
             "granted",
-            answers::granted((&grant(), &word()), (None, None), SLOT, Vec::new()),
+            lock_bodies::granted((&grant(), &word()), (None, None), SLOT, Vec::new()),
         ),
         (
             "granted, to a session",
-            answers::granted((&entered, &word()), (None, None), SLOT, Vec::new()),
+            lock_bodies::granted((&entered, &word()), (None, None), SLOT, Vec::new()),
         ),
         (
             "granted, static",
-            answers::granted((&fixed, &word()), (None, None), SLOT, Vec::new()),
+            lock_bodies::granted((&fixed, &word()), (None, None), SLOT, Vec::new()),
         ),
         (
             "granted, to an end",
-            answers::granted((&ends, &word()), (None, None), SLOT, Vec::new()),
+            lock_bodies::granted((&ends, &word()), (None, None), SLOT, Vec::new()),
         ),
         (
             "granted, replayed",
-            answers::granted((&replayed, &word()), (None, None), SLOT, Vec::new()),
+            lock_bodies::granted((&replayed, &word()), (None, None), SLOT, Vec::new()),
         ),
     ]
 }
@@ -181,16 +181,16 @@ fn successes() -> Vec<(&'static str, Response)> {
         more,
     };
     let by_keys = Order::default();
-    let config = super::world::config(2);
+    let config = super::test_server::config(2);
     let told = cluster::servers(&config, servers).expect("they are servers");
     let others = [
         (
             "accepted",
-            answers::accepted(TicketId::new(7), Some(3), true, SLOT),
+            lock_bodies::accepted(TicketId::new(7), Some(3), true, SLOT),
         ),
         (
             "accepted, offered",
-            answers::accepted(TicketId::new(7), None, false, SLOT),
+            lock_bodies::accepted(TicketId::new(7), None, false, SLOT),
         ),
         (
             "renewed",
@@ -207,15 +207,15 @@ fn successes() -> Vec<(&'static str, Response)> {
             "left once",
             ok(SLOT, &ReleasedBody::of(&key, fence, false, 1)),
         ),
-        ("lock", answers::lock(&view(), SLOT)),
-        ("lock, lost", answers::lock(&lost(), SLOT)),
+        ("lock", lock_bodies::lock(&view(), SLOT)),
+        ("lock, lost", lock_bodies::lock(&lost(), SLOT)),
         (
             "lock, written",
-            answers::lock(&written("10.0.0.7".into()), SLOT),
+            lock_bodies::lock(&written("10.0.0.7".into()), SLOT),
         ),
         (
             "lock, written in no text",
-            answers::lock(&written(Bytes::from_static(b"\xff\0")), SLOT),
+            lock_bodies::lock(&written(Bytes::from_static(b"\xff\0")), SLOT),
         ),
         (
             "written",
@@ -286,7 +286,7 @@ fn documents_are_for_ever() {
 
 #[test]
 fn the_cluster_tells_which_server_takes_no_clients() {
-    let mut members = super::world::config(3).members().to_vec();
+    let mut members = super::test_server::config(3).members().to_vec();
     members[2].role = Role::QuorumOnly;
     let nodes = members.iter().map(|member| member.node).collect();
     let config = Config::new(ClusterId([7; 16]), NodeId::new(1), members);

@@ -1,6 +1,6 @@
 //! Past and future events of locks.
 
-use super::world::{World, test};
+use super::test_server::{World, test};
 
 #[test]
 fn a_client_that_inspects_a_lock_misses_no_later_event() {

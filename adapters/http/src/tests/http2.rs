@@ -1,10 +1,10 @@
 //! HTTP/2 without TLS, with clients that know that the server supports it.
 
 use super::sockets::serve_at_free_port;
-use super::world::{World, bytes_of, test};
-use crate::body::Body;
-use crate::connection::{IDLE_TIMEOUT, STREAMS_MAX, connection};
-use crate::page_limit::LISTS_MAX;
+use super::test_server::{World, bytes_of, test};
+use crate::serve::connection::{IDLE_TIMEOUT, STREAMS_MAX, connection};
+use crate::transport::body::Body;
+use crate::transport::page_limit::LISTS_MAX;
 use bytes::BytesMut;
 use http::{Request, Response};
 use hyper::body::Incoming;
@@ -13,7 +13,7 @@ use hyper_util::rt::TokioIo;
 use serde_json::Value;
 use std::net::SocketAddr;
 use std::time::Duration;
-use tenure_rt::http::Executor;
+use tenure_rt::hyper_executor::Executor;
 use tenure_rt::net::{Listener, Stream};
 use tenure_rt::{JoinHandle, clock, spawn};
 

@@ -1,6 +1,6 @@
 //! Limits: their routes, and claims for them.
 
-use super::world::{Got, World, test};
+use super::test_server::{Got, World, test};
 use http::Method as M;
 use serde_json::{Value, json};
 use std::sync::Arc;

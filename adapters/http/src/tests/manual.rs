@@ -1,6 +1,6 @@
 //! Runs the manual's examples with curl: those of each page in order, with one server.
 
-use super::world::{Got, World, test};
+use super::test_server::{Got, World, test};
 use http::Method;
 use std::collections::BTreeMap;
 use std::str::FromStr;

@@ -1,9 +1,9 @@
 //! Servers join and leave, over HTTP.
 
-use super::world::{Got, World, test};
+use super::test_server::{Got, World, test};
 use http::Method;
+use tenure_core::base::ids::{Epoch, NodeId, Slot};
 use tenure_core::config::{Config, Membership, Role, Seat, Shared};
-use tenure_core::ids::{Epoch, NodeId, Slot};
 
 const NEW: &str = "peer=127.0.0.1:7622&client=127.0.0.1:7621&http=127.0.0.1:7620";
 
@@ -222,7 +222,7 @@ fn a_server_that_only_votes_takes_no_clients() {
             seat(3, Role::Voter),
         ];
         let votes = Membership::new(Epoch::new(2), Slot::new(9), seats).expect("two may lead");
-        let shared = super::world::config(3).shared().clone();
+        let shared = super::test_server::config(3).shared().clone();
         let config = Config::seen_by(NodeId::new(1), shared, votes);
         let world = World::with_config(config).await;
         let lock = "/v1/locks/a";

@@ -1,13 +1,13 @@
 //! Metrics that Prometheus reads.
 
-use super::world::{World, config, test};
+use super::test_server::{World, config, test};
 use bytes::BytesMut;
 use http::Method;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use tenure_core::base::ids::{ClusterId, NodeId};
 use tenure_core::config::Config;
-use tenure_core::ids::{ClusterId, NodeId};
 use tenure_rt::net::Listener;
 use tenure_rt::spawn;
 

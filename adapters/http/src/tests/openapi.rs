@@ -1,17 +1,17 @@
 //! Checks the `OpenAPI` document: its fields with each operation, its paths with the router, and
 //! its schemas with every response in any test.
 
-use super::world::{Got, World, test};
-use crate::address::is_of_zone;
-use crate::ask::escaped;
-use crate::openapi::DOCUMENT;
-use crate::operation::ApiOperation;
-use crate::route_table::find;
-use crate::routes::OPERATIONS;
+use super::test_server::{Got, World, test};
+use crate::api::openapi::DOCUMENT;
+use crate::api::operation::ApiOperation;
+use crate::api::route_lookup::find;
+use crate::api::routes::OPERATIONS;
+use crate::client::escaped;
+use crate::request::path::is_of_zone;
 use http::{Method, StatusCode, Uri};
 use serde_json::Value;
 use std::collections::BTreeMap;
-use tenure_core::ids::SnapshotId;
+use tenure_core::base::ids::SnapshotId;
 use tenure_core::node::output::Reply;
 
 /// Whether a path is for people, or part of the documentation.

@@ -1,14 +1,14 @@
 //! Operations of operators on other clients' locks and sessions.
 
-use super::world::{World, test};
+use super::test_server::{World, test};
 use bytes::Bytes;
 use http::Method;
+use tenure_core::base::ids::{SessionId, TraceId, ZoneId};
 use tenure_core::config::Principal;
-use tenure_core::ids::{SessionId, TraceId, ZoneId};
-use tenure_core::machine::answer::Answer;
-use tenure_core::machine::command::Client;
 use tenure_core::node::input::{Ask, Request, Timing};
 use tenure_core::node::output::Reply;
+use tenure_core::protocol::answer::Answer;
+use tenure_core::protocol::command::Client;
 
 /// Opens a session like a native client.
 async fn session(world: &World) -> SessionId {

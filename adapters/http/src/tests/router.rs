@@ -1,7 +1,7 @@
 //! What the router itself answers: `HEAD`, other methods, and addresses near those of pages.
 
-use super::world::{World, bytes_of, test};
-use crate::body::Body;
+use super::test_server::{World, bytes_of, test};
+use crate::transport::body::Body;
 use http::Request;
 
 #[test]

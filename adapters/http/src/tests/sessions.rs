@@ -1,6 +1,6 @@
 //! Sessions, and re-entrant locks.
 
-use super::world::{Got, World, test};
+use super::test_server::{Got, World, test};
 use http::Method as M;
 use std::sync::Arc;
 use tenure_rt::spawn;

@@ -1,6 +1,6 @@
 //! Raw bytes over a socket, as curl sends them.
 
-use super::world::{World, config, keyring, test};
+use super::test_server::{World, config, keyring, test};
 use crate::{ServeError, Served, check_address, serve};
 use bytes::BytesMut;
 use http::Method;

@@ -1,6 +1,6 @@
 //! Request IDs.
 
-use super::world::{World, test};
+use super::test_server::{World, test};
 use http::Method;
 use tenure_core::node::output::{Failure, Reply};
 

@@ -1,6 +1,6 @@
 //! The dashboard's files, as a browser gets them. `tests/ui` checks how they work.
 
-use super::world::{World, test};
+use super::test_server::{World, test};
 use http::Method;
 use std::fs;
 use std::path::Path;

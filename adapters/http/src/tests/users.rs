@@ -1,12 +1,12 @@
 //! The rights of users over HTTP, and the errors without a right.
 
-use super::world::{Got, World, test};
-use crate::routes::OPERATIONS;
+use super::test_server::{Got, World, test};
+use crate::api::routes::OPERATIONS;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use http::Method;
 use std::collections::BTreeMap;
-use tenure_core::hash::hash64;
+use tenure_core::base::hash::hash64;
 
 /// Adds a user with a right, and returns the API key.
 async fn add(world: &World, user: &str, right: &str) -> String {

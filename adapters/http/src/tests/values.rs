@@ -1,6 +1,6 @@
 //! Values as programs and people write them.
 
-use super::world::{World, test};
+use super::test_server::{World, test};
 use http::Method as M;
 use serde_json::Value;
 

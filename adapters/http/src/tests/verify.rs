@@ -1,6 +1,6 @@
 //! Third parties check whether a grant holds.
 
-use super::world::{World, test};
+use super::test_server::{World, test};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use http::Method as M;

@@ -8,7 +8,7 @@ use std::sync::Mutex;
 use std::task::{Context, Poll, Waker};
 use std::thread::{self, Thread};
 use std::time::Duration;
-use tenure_core::limits::SYNC_BLOCKS_MAX;
+use tenure_core::base::limits::SYNC_BLOCKS_MAX;
 use tokio::runtime::Runtime;
 
 /// How often the standby thread looks at the main one. It takes over if it finds the same call

@@ -5,7 +5,7 @@
 //! the certificate of the authority differs from server to server. Its ID is therefore the hash of
 //! its public key.
 
-use super::trust::CertificateRole;
+use super::verifier::CertificateRole;
 use crate::sync::watch;
 use crate::{clock, lock};
 use rcgen::{
@@ -21,8 +21,8 @@ use std::net::IpAddr;
 use std::str::FromStr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
+use tenure_core::base::token::from_hex;
 use tenure_core::node::{Second, Secrets};
-use tenure_core::token::from_hex;
 use time::OffsetDateTime;
 
 /// The validity of a certificate. Browsers refuse certificates that are valid for more than a few

@@ -9,9 +9,9 @@ use std::net::{Ipv4Addr, SocketAddr};
 use tenure_core::node::Secrets;
 
 mod dates;
-mod enrolled;
-mod given;
-mod groups;
+mod key_exchange;
+mod operator_certs;
+mod pinned_clients;
 mod rotation;
 
 fn authority(byte: u8) -> Authorities {

@@ -2,8 +2,8 @@
 
 use std::convert::Infallible;
 use std::sync::Arc;
+use tenure_core::base::ids::{Boot, Incarnation};
 use tenure_core::config::Config;
-use tenure_core::ids::{Boot, Incarnation};
 use tenure_disk::Disk;
 use tenure_http::OnReadiness;
 use tenure_rt::sync::watch;

@@ -2,14 +2,14 @@
 
 use super::OWN_DESCRIPTORS;
 use crate::backup::BackupError;
-use crate::bootstrap_file;
-use crate::first::OtherClusterError;
-use crate::given::GivenFileError;
+use crate::data_dir::bootstrap_file;
+use crate::first_start::OtherClusterError;
 use crate::join::JoinError;
-use crate::key::TokenKeyError;
+use crate::security::cert_folder::GivenFileError;
+use crate::token_key::TokenKeyError;
 use std::io;
 use std::path::PathBuf;
-use tenure_core::bootstrap::OtherList;
+use tenure_core::config::bootstrap::OtherList;
 use tenure_core::config::{ConfigError, FormError};
 use tenure_core::wal::superblock::SuperblockError;
 use tenure_disk::DiskError;
@@ -68,7 +68,7 @@ pub enum StartError {
     /// The server was to restore a backup, but has no token key.
     #[error(
         "a backup has no token key: create the data directory, and copy the old cluster's key to {0}. If that key is lost, create a new one with `tenure token-key {word}`",
-        word = crate::shell::word(.0.display())
+        word = crate::console::shell_quote::word(.0.display())
     )]
     RestoreKey(PathBuf),
     /// The backup can't be restored.

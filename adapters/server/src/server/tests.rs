@@ -1,7 +1,7 @@
 use super::{Listening, StartError};
+use crate::http_thread::Web;
 use crate::security::Security;
 use crate::settings::Settings;
-use crate::web::Web;
 use std::net::{Ipv4Addr, SocketAddr};
 use tenure_core::node::{Second, Secrets};
 use tenure_core::wal::superblock::SuperblockError;

@@ -1,7 +1,7 @@
 use super::{ClusterSource, DEV_PORT, Join, JoinCredential, Settings, TokenKey};
 use std::path::Path;
+use tenure_core::base::ids::NodeId;
 use tenure_core::config::Config;
-use tenure_core::ids::NodeId;
 
 const THREE: &str = r#"cluster = "shop"
 id = 2

@@ -4,7 +4,7 @@ use super::beside;
 use serde::Deserialize;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use tenure_core::values::{Address, Span, bare};
+use tenure_core::base::values::{Address, Span, bare};
 
 /// The default interval at which an unchanged state is repeated.
 const EVERY: Duration = Duration::from_secs(10);

@@ -3,8 +3,8 @@
 use crate::views::{Holder, Lock, Waiter};
 use serde_json::Value;
 use std::time::Duration;
-use tenure_core::ids::{Fence, TicketId};
-use tenure_core::machine::command::Mode;
+use tenure_core::base::ids::{Fence, TicketId};
+use tenure_core::protocol::command::Mode;
 
 pub(super) fn lock_of(document: &Value) -> Option<Lock> {
     let waiters = document["waiters"].as_array()?.iter().map(waiter_of);

@@ -5,13 +5,14 @@ use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
+use tenure_core::base::ids::{Boot, NodeId, TicketId};
+use tenure_core::base::time::ClusterTime;
 use tenure_core::entry::{Entry, EntryKind};
-use tenure_core::ids::{Boot, NodeId, TicketId};
-use tenure_core::machine::answer::{Answer, Event, Grant};
-use tenure_core::machine::command::{Client, Command, CommandId, Operation, Validity};
-use tenure_core::machine::{Machine, codec};
+use tenure_core::machine::Machine;
 use tenure_core::node::{Proofs, Secrets};
-use tenure_core::time::ClusterTime;
+use tenure_core::protocol::answer::{Answer, Event, Grant};
+use tenure_core::protocol::command::{Client, Command, CommandId, Operation, Validity};
+use tenure_core::protocol::log_codec;
 use tenure_rt::sync::oneshot;
 
 /// Counts the instances, to give each its own tokens.
@@ -55,7 +56,7 @@ impl InProcessState {
         let command = self.command(operation);
         command.check()?;
         let (mut answer, mut after) = (None, Vec::new());
-        for event in self.apply(&[codec::encode(&command)]) {
+        for event in self.apply(&[log_codec::encode(&command)]) {
             match event {
                 Event::Answered {
                     command_id: to,
@@ -143,7 +144,7 @@ impl InProcessState {
                 | Event::SessionExpired { .. }
                 | Event::SessionKilled { .. } => continue,
             };
-            let bytes = codec::encode(&self.command(operation));
+            let bytes = log_codec::encode(&self.command(operation));
             events.extend(self.apply(&[bytes]));
         }
     }

@@ -1,9 +1,9 @@
 //! The addresses of other members.
 
 use std::collections::BTreeMap;
+use tenure_core::base::ids::NodeId;
+use tenure_core::base::limits::MEMBERS_MAX;
 use tenure_core::config::Config;
-use tenure_core::ids::NodeId;
-use tenure_core::limits::MEMBERS_MAX;
 
 /// Addresses in addition to those of the shared configuration. They come from this server's file,
 /// from its last run, from the answer to its join, and from connections that reached another member
@@ -65,8 +65,8 @@ impl Contacts {
 #[cfg(test)]
 mod tests {
     use super::Contacts;
+    use tenure_core::base::ids::{ClusterId, NodeId};
     use tenure_core::config::{Config, Member};
-    use tenure_core::ids::{ClusterId, NodeId};
 
     fn config(me: u64) -> Config {
         let member = |node| Member {

@@ -1,8 +1,8 @@
 //! Decides when to warn about a peer that stays unreachable.
 
-use crate::link::LinkError;
+use crate::peer_link::LinkError;
 use std::time::Duration;
-use tenure_core::time::HostTime;
+use tenure_core::base::time::HostTime;
 use tenure_rt::tls::is_foreign;
 
 /// How long attempts fail before the first warning. A restart takes less.
@@ -39,7 +39,7 @@ impl LinkError {
 #[cfg(test)]
 mod tests {
     use super::Outage;
-    use tenure_core::time::HostTime;
+    use tenure_core::base::time::HostTime;
 
     #[test]
     fn a_lasting_outage_is_reported_once_a_minute() {

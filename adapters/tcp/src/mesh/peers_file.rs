@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::{Arc, Mutex};
-use tenure_core::ids::{Incarnation, NodeId};
+use tenure_core::base::ids::{Incarnation, NodeId};
 use tenure_rt::{lock, run_blocking, sync};
 
 type Directories = BTreeMap<NodeId, Incarnation>;

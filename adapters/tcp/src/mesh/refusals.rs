@@ -4,10 +4,10 @@
 //! stops no server. It also stops when it meets a cluster that was restored from a backup of its own.
 
 use super::{MeshState, lock};
-use crate::link::LinkError;
+use crate::peer_link::LinkError;
 use std::collections::BTreeMap;
+use tenure_core::base::ids::{ClusterId, NodeId};
 use tenure_core::config::{Config, Membership};
-use tenure_core::ids::{ClusterId, NodeId};
 use tenure_core::wire::peer::HelloRefusal;
 use tenure_host::HostError;
 use tenure_host::metrics::ConnectionRefusal;

@@ -2,14 +2,14 @@
 
 use super::{listen, test};
 use crate::bootstrap::{BootstrapError, found};
-use crate::link::{self, First};
+use crate::peer_link::{self, First};
 use bytes::BytesMut;
 use std::time::Duration;
-use tenure_core::bootstrap::{
+use tenure_core::base::ids::{ClusterId, Incarnation, NodeId};
+use tenure_core::config::bootstrap::{
     Bootstrap, BootstrapMessage, BootstrapRecord, BootstrapStage, Founders,
 };
 use tenure_core::config::{Config, Member};
-use tenure_core::ids::{ClusterId, Incarnation, NodeId};
 use tenure_core::wire::peer::{self, Body, HelloRefusal};
 use tenure_rt::net::{Dialer, Listener};
 use tenure_rt::sync::watch;
@@ -70,12 +70,12 @@ async fn answer(listener: &Listener, answer: impl Fn(&BootstrapMessage) -> Body)
     let (incoming, _) = listener.accept().await;
     let mut stream = incoming.greet().await.expect("there is nothing to do");
     let mut input = BytesMut::new();
-    let heard = link::hear_first(&mut stream, &mut input).await;
+    let heard = peer_link::hear_first(&mut stream, &mut input).await;
     let First::Bootstrap(request) = heard.expect("it asks") else {
         panic!("it has no cluster yet");
     };
     let header = peer::bootstrap_header(&request);
-    let said = link::say(&mut stream, &header, &answer(&request)).await;
+    let said = peer_link::say(&mut stream, &header, &answer(&request)).await;
     said.expect("it hears the answer");
 }
 

@@ -1,9 +1,9 @@
 //! A client that resumes the session of an earlier client.
 
 use super::*;
+use crate::base::token::SessionText;
 use crate::node::input::Query;
 use crate::query::SessionContents;
-use crate::token::SessionText;
 
 fn query() -> Want {
     Want::Ask(Ask::Read(Query::SessionContents {

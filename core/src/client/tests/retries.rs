@@ -1,7 +1,7 @@
 //! A request is repeated until a server answers, and never sent as another one by mistake.
 
 use super::*;
-use crate::limits::SESSION_WINDOW;
+use crate::base::limits::SESSION_WINDOW;
 use crate::wire::codes;
 
 #[test]

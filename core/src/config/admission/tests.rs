@@ -1,7 +1,7 @@
 use super::*;
+use crate::base::ids::{ClusterId, Slot};
+use crate::base::limits::CONFIG_HISTORY_MAX;
 use crate::config::{Member, Policy, Refused};
-use crate::ids::{ClusterId, Slot};
-use crate::limits::CONFIG_HISTORY_MAX;
 
 const SECRET: [u8; 32] = [9; 32];
 const NEW: NodeId = NodeId::new(2);

@@ -1,9 +1,9 @@
 //! Voters change only at stop-signs, and the next voters can always go on.
 
 use super::*;
+use crate::base::ids::ClusterId;
+use crate::base::time::ClusterTime;
 use crate::config::{Change, Invite, Policy, Refused};
-use crate::ids::ClusterId;
-use crate::time::ClusterTime;
 use alloc::string::String;
 use alloc::vec;
 use proptest::prelude::*;
@@ -273,9 +273,9 @@ fn there_are_only_so_many_invitations() {
         secret_hash: [u8::try_from(number).unwrap(); 32],
         role: Role::Observer,
         approve: false,
-        ttl_ms: crate::limits::INVITE_MS_MAX,
+        ttl_ms: crate::base::limits::INVITE_MS_MAX,
     };
-    let max = crate::limits::INVITES_MAX;
+    let max = crate::base::limits::INVITES_MAX;
     let full = (0..max).fold(cluster(1), |shared, number| {
         changed(&shared, &invite(number)).unwrap()
     });
@@ -286,7 +286,7 @@ fn there_are_only_so_many_invitations() {
         secret_hash: [0; 32],
         role: Role::Observer,
         approve: false,
-        ttl_ms: crate::limits::INVITE_MS_MAX + 1,
+        ttl_ms: crate::base::limits::INVITE_MS_MAX + 1,
     };
     assert_eq!(changed(&cluster(1), &long), Err(ChangeConflict::Malformed));
 }

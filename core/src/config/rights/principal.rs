@@ -1,7 +1,7 @@
 //! The identity of a client, as far as the client proved it.
 
 use super::{ROOT, Rights, SERVER};
-use crate::time::ClusterTime;
+use crate::base::time::ClusterTime;
 use core::fmt;
 use core::time::Duration;
 use serde::{Deserialize, Serialize};

@@ -1,7 +1,7 @@
 //! Limits for each user.
 
 use super::{ROOT, Rights, Rule, Verb, service_of};
-use crate::ids::ZoneId;
+use crate::base::ids::ZoneId;
 use alloc::vec::Vec;
 use core::num::NonZeroU32;
 use serde::{Deserialize, Serialize};

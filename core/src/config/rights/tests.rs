@@ -1,13 +1,12 @@
 use super::*;
-use crate::config::{Change, FormError, Member, Policy, Quota, Refused, Shared, Zone};
-use crate::ids::{ClusterId, NodeId, Slot};
-use crate::limits::{
+use crate::base::ids::{ClusterId, NodeId, Slot};
+use crate::base::limits::{
     API_KEY_MS_MAX, CONFIG_BYTES_MAX, CONFIG_HISTORY_MAX, HOLDER_BYTES_MAX, ZONE_NAME_BYTES_MAX,
     ZONES_MAX,
 };
-use alloc::format;
+use crate::config::{Change, FormError, Member, Policy, Quota, Refused, Shared, Zone};
 use alloc::string::ToString;
-use alloc::vec;
+use alloc::{format, vec};
 use core::num::NonZeroU32;
 
 const GOLDEN: &str = "0307070707070707070707070707070707f7e98df9eca5a4a21901010100000000000001000764656661756c74000000000000010000000301a8cbeb94fcc3f38ee8010103616e6e100263696ab9f1eb8f7d3388f4f9d586f66e99fd54080df2c446f0e58668b09c08a16dd080d8c4bd75000002a0c1d1affc97a2db87010203616e6e110263690101076465706c6f792f0100000003ceb6cdddfeadda8c490303616e6e0f01000001010263690101076465706c6f792f01000000016ab9f1eb8f7d3388f4f9d586f66e99fd54080df2c446f0e58668b09c08a16dd002636981808cedb2ba8238";

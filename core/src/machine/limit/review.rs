@@ -5,15 +5,15 @@
 //! new claims, later workers and further changes wait if they concern that limit.
 
 use super::{Limit, hash_of_counted, hash_of_limit};
-use crate::ids::{TicketId, ZoneId};
+use crate::base::ids::{TicketId, ZoneId};
+use crate::base::time::ClusterTime;
+use crate::collections::table::Ref;
 use crate::machine::Machine;
-use crate::machine::answer::{Event, Refusal};
-use crate::machine::key::{LIMIT_NAME, is_counter, text_in};
-use crate::machine::parts::{Part, Parts};
-use crate::machine::queue_key::QueueKey;
-use crate::machine::state::{QueueEntry, Work};
-use crate::machine::table::Ref;
-use crate::time::ClusterTime;
+use crate::machine::store::queue_key::QueueKey;
+use crate::machine::store::records::{QueueEntry, Work};
+use crate::protocol::answer::{Event, Refusal};
+use crate::protocol::key::{LIMIT_NAME, is_counter, text_in};
+use crate::protocol::lock_set::{Part, Parts};
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;

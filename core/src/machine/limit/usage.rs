@@ -4,12 +4,12 @@
 //! keys, unless a name in its group sorts before `_limit`.
 
 use super::{Limit, LimitView};
-use crate::ids::{Fence, ZoneId};
-use crate::machine::key::{KeyKind, LIMIT_NAME, PAIR_PREFIX, QUEUE_NAME, path_prefix, text_in};
-use crate::machine::state::Lock;
-use crate::machine::table::Ref;
+use crate::base::ids::{Fence, ZoneId};
+use crate::base::name_pairs::RawPair;
+use crate::collections::table::Ref;
+use crate::machine::store::records::Lock;
 use crate::machine::{Machine, ReadBudget};
-use crate::pairs::RawPair;
+use crate::protocol::key::{KeyKind, LIMIT_NAME, PAIR_PREFIX, QUEUE_NAME, path_prefix, text_in};
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;

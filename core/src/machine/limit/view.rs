@@ -1,13 +1,14 @@
 //! Limits, and their use, as queries show them.
 
-use super::{Group, Limit};
-use crate::ids::ZoneId;
-use crate::limits::HOLDERS_SHOWN_MAX;
+use super::Limit;
+use crate::base::ids::ZoneId;
+use crate::base::limits::HOLDERS_SHOWN_MAX;
+use crate::collections::table::Ref;
 use crate::machine::Machine;
-use crate::machine::answer::{Blocker, Refusal};
-use crate::machine::key::Key;
-use crate::machine::state::Lock;
-use crate::machine::table::Ref;
+use crate::machine::store::records::Lock;
+use crate::protocol::answer::{Blocker, Refusal};
+use crate::protocol::key::Key;
+use crate::protocol::limit_group::Group;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::ops::Bound;

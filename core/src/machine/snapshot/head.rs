@@ -1,18 +1,20 @@
 //! The state outside the tables, as bytes. It is small, and is written as a whole when a snapshot
 //! starts.
 
-use super::form::{ReadResult, Reader, SnapshotReadError, Writer};
-use super::searches::{put_review, take_review};
+use super::primitives::{ReadResult, Reader, SnapshotReadError, Writer};
+use super::search_state::{put_review, take_review};
+use crate::base::ids::{
+    Ballot, Boot, Epoch, Fence, NodeId, Round, SessionId, Slot, TicketId, ZoneId,
+};
+use crate::base::level::Level;
+use crate::base::limits::{CONFIG_BYTES_MAX, KILLED_TOLD_MAX};
+use crate::base::time::ClusterTime;
 use crate::config::Shared;
 use crate::entry::Start;
-use crate::ids::{Ballot, Boot, Epoch, Fence, NodeId, Round, SessionId, Slot, TicketId, ZoneId};
-use crate::limits::{CONFIG_BYTES_MAX, KILLED_TOLD_MAX};
-use crate::machine::applied_commands::AppliedCommands;
-use crate::machine::level::Level;
-use crate::machine::recheck::Recheck;
-use crate::machine::state::{Grace, Work, Zone};
+use crate::machine::access::recheck::Recheck;
+use crate::machine::delivery::applied_commands::AppliedCommands;
+use crate::machine::store::records::{Grace, Work, Zone};
 use crate::machine::{Machine, SLOT_MAX, u64_of};
-use crate::time::ClusterTime;
 use alloc::collections::VecDeque;
 
 /// The version of the content, its first two bytes. Any change of the format gets a new version,

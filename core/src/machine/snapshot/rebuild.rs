@@ -1,8 +1,8 @@
 //! Computes what a snapshot leaves out: indexes, rings, lists, queues, counts, timers.
 
 use crate::machine::Machine;
-use crate::machine::audit::Violation;
-use crate::machine::state::Work;
+use crate::machine::integrity::audit::Violation;
+use crate::machine::store::records::Work;
 use alloc::collections::BTreeSet;
 
 impl Machine {

@@ -3,29 +3,29 @@
 //!
 //! The numbers of the kinds must never change. `tests/vectors/snapshot.txt` holds golden bytes.
 
-use super::form::{ReadResult, Reader, Writer};
-use super::indirect::{put_asked, take_asked};
+use super::limits_and_items::{put_asked, take_asked};
+use super::primitives::{ReadResult, Reader, Writer};
 use super::users::{put_user, take_user};
-use crate::ids::{Fence, RequestId, RequestSeq, TicketId, Version, ZoneId};
-use crate::limits::{
+use crate::base::ids::{Fence, RequestId, RequestSeq, TicketId, Version, ZoneId};
+use crate::base::limits::{
     ANSWERED_MAX, CLAIM_KEYS_MAX, HOLDER_BYTES_MAX, KEY_BYTES_MAX, LOCK_DELAY_MS_MAX, PERMITS_MAX,
     PRIORITY_MAX, TAGS_BYTES_MAX, VALUE_BYTES_MAX,
 };
-use crate::machine::callers::{Callers, Presence, SERVERS_MAX};
-use crate::machine::command::{CommandId, Life, Mode};
-use crate::machine::holder_counts::{HolderCounts, PackedMode};
-use crate::machine::key::Key;
-use crate::machine::list::RingLinks;
-use crate::machine::order::TreeLinks;
-use crate::machine::parts::Part;
-use crate::machine::state::{
+use crate::base::time::ClusterTime;
+use crate::collections::ring::RingLinks;
+use crate::collections::table::Ref;
+use crate::machine::delivery::waiter_presence::{Callers, Presence, SERVERS_MAX};
+use crate::machine::store::holder_counts::{HolderCounts, PackedMode};
+use crate::machine::store::queue_tree::TreeLinks;
+use crate::machine::store::records::{
     Expiry, Grant, GrantOptions, GrantState, Hold, Lease, Lock, LockMetadata, Outcome, QueueEntry,
     Request, Requester, Revoked, Ticket, TicketAction, Told, WaitQueue,
 };
-use crate::machine::table::Ref;
-use crate::machine::tags::Tags;
 use crate::machine::u64_of;
-use crate::time::ClusterTime;
+use crate::protocol::command::{CommandId, Life, Mode};
+use crate::protocol::key::Key;
+use crate::protocol::lock_set::Part;
+use crate::protocol::tags::Tags;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 

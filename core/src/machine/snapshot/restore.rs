@@ -6,15 +6,14 @@
 //! A witness reads only what comes first, up to the numbers of applied commands. Of the rest it only
 //! checks the hash in the snapshot's id.
 
-use super::form::{ReadResult, Reader, SnapshotReadError};
-use super::hash_chunk;
-use super::head;
+use super::primitives::{ReadResult, Reader, SnapshotReadError};
 use super::sections::{Section, TableSection};
-use crate::hash::Stream64;
-use crate::ids::{Seed, Slot, SnapshotId};
-use crate::machine::audit::Violation;
-use crate::machine::history::Histories;
-use crate::machine::table::GROUP;
+use super::{hash_chunk, head};
+use crate::base::hash::Stream64;
+use crate::base::ids::{Seed, Slot, SnapshotId};
+use crate::collections::table::GROUP;
+use crate::machine::integrity::audit::Violation;
+use crate::machine::view::history::Histories;
 use crate::machine::{Form, Limits, Machine, u64_of};
 use alloc::vec::Vec;
 

@@ -1,14 +1,14 @@
 //! The sections of a snapshot, in order. Writing, reading and hashing all follow [`TABLES`].
 
-use super::form::{ReadResult, Reader, Writer};
-use super::stored::Restorable;
-use crate::machine::holder_counts::HolderCounts;
+use super::primitives::{ReadResult, Reader, Writer};
+use super::validate::Restorable;
+use crate::collections::table::Ref;
 use crate::machine::limit::Limit;
-use crate::machine::state::{
+use crate::machine::store::holder_counts::HolderCounts;
+use crate::machine::store::records::{
     Grant, Hold, Lock, LockMetadata, QueueEntry, Request, Session, Ticket, User, WaitQueue,
 };
 use crate::machine::store::{ChannelGroup, Cursor, Reopening, WorkerKinds};
-use crate::machine::table::Ref;
 use crate::machine::work_queue::Item;
 use crate::machine::{Machine, u64_of};
 use alloc::vec::Vec;

@@ -1,13 +1,13 @@
 //! Sessions as bytes.
 
-use super::answers::{put_answers, take_answers};
-use super::form::{ReadResult, Reader, Writer};
+use super::primitives::{ReadResult, Reader, Writer};
 use super::records::SnapshotRecord;
-use crate::ids::{Fence, RequestSeq, SessionId, ZoneId};
-use crate::limits::{HELD_UP_BY_MAX, IDENTIFIER_BYTES_MAX, TAKEN_MAX};
-use crate::machine::connections::{SessionConnections, Support};
-use crate::machine::state::{Ending, Session};
-use crate::machine::table::Ref;
+use super::retry_outcomes::{put_answers, take_answers};
+use crate::base::ids::{Fence, RequestSeq, SessionId, ZoneId};
+use crate::base::limits::{HELD_UP_BY_MAX, IDENTIFIER_BYTES_MAX, TAKEN_MAX};
+use crate::collections::table::Ref;
+use crate::machine::delivery::session_connections::{SessionConnections, Support};
+use crate::machine::store::records::{Ending, Session};
 use crate::machine::u64_of;
 use alloc::boxed::Box;
 use alloc::vec::Vec;

@@ -1,11 +1,11 @@
 //! Users as bytes, and references to them. A cluster without users writes neither.
 
-use super::form::{ReadResult, Reader, Writer};
+use super::primitives::{ReadResult, Reader, Writer};
 use super::records::SnapshotRecord;
-use crate::ids::ZoneId;
-use crate::limits::PRINCIPAL_BYTES_MAX;
-use crate::machine::state::User;
-use crate::machine::table::Ref;
+use crate::base::ids::ZoneId;
+use crate::base::limits::PRINCIPAL_BYTES_MAX;
+use crate::collections::table::Ref;
+use crate::machine::store::records::User;
 
 impl SnapshotRecord for User {
     fn put(&self, to: &mut Writer<'_>) {

@@ -2,16 +2,16 @@
 
 use super::per_zone::PerZone;
 use super::{Locks, Queues, Sessions};
-use crate::hash::hash64;
-use crate::ids::{Fence, ZoneId};
-use crate::machine::audit::{Checked, must};
-use crate::machine::holder_counts::PackedMode;
-use crate::machine::index::{Hasher, Index};
-use crate::machine::list::{self, RingLinks};
-use crate::machine::named::NamedTable;
-use crate::machine::state::{Expiry, Grant, Hold, Lock, Session};
-use crate::machine::table::{Ref, Table};
-use crate::time::ClusterTime;
+use crate::base::hash::hash64;
+use crate::base::ids::{Fence, ZoneId};
+use crate::base::time::ClusterTime;
+use crate::collections::hash_index::{Hasher, Index};
+use crate::collections::named_table::NamedTable;
+use crate::collections::ring::{self, RingLinks};
+use crate::collections::table::{Ref, Table};
+use crate::machine::integrity::audit::{Checked, must};
+use crate::machine::store::holder_counts::PackedMode;
+use crate::machine::store::records::{Expiry, Grant, Hold, Lock, Session};
 use alloc::vec::Vec;
 use core::iter::successors;
 
@@ -95,7 +95,7 @@ impl Grants {
 
     /// The holders of a lock, in the order of their fences. Some may be expired.
     pub(crate) fn holders(&self, lock: &Lock) -> impl Iterator<Item = (&Grant, &Hold)> {
-        let ring = list::members(lock.holders, |at| Some(self.holds.at(at).beside.next));
+        let ring = ring::members(lock.holders, |at| Some(self.holds.at(at).beside.next));
         let holds = ring.map(|at| self.holds.at(at));
         holds.map(|hold| (self.table.at(hold.grant), hold))
     }
@@ -224,7 +224,7 @@ impl Grants {
                 break;
             }
         }
-        list::push_back(&mut self.table, Some(next), at, of_session);
+        ring::push_back(&mut self.table, Some(next), at, of_session);
     }
 
     /// Takes a grant from its session, if it has one: the session neither lists nor enters it.
@@ -240,7 +240,7 @@ impl Grants {
             next = hold.next;
         }
         let ring = &mut sessions.at_mut(session).grants;
-        *ring = list::unlink(&mut self.table, *ring, at, of_session);
+        *ring = ring::unlink(&mut self.table, *ring, at, of_session);
     }
 
     /// Gives a lock to the newest grant. Its locks are added from the last key to the first.
@@ -274,7 +274,7 @@ impl Grants {
             self.reentrant.insert(hash, at, rehash);
         }
         let lock = locks.at_mut(hold.lock);
-        lock.holders = Some(list::push_back(&mut self.holds, lock.holders, at, of_lock));
+        lock.holders = Some(ring::push_back(&mut self.holds, lock.holders, at, of_lock));
         self.held.add(lock.zone, 1);
     }
 
@@ -298,7 +298,7 @@ impl Grants {
             locks.give(hold.lock, hold.packed_mode);
             freed(hold.lock);
             let lock = locks.at_mut(hold.lock);
-            lock.holders = list::unlink(&mut self.holds, lock.holders, at, of_lock);
+            lock.holders = ring::unlink(&mut self.holds, lock.holders, at, of_lock);
             self.held.subtract(lock.zone, 1);
             next = self.holds.remove(at).next;
         }

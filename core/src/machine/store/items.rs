@@ -5,32 +5,33 @@
 //! them.
 
 use super::per_zone::PerZone;
-use crate::hash::hash64;
-use crate::ids::{ItemId, ZoneId};
-use crate::limits::SELECTORS_MAX;
-use crate::machine::audit::{Checked, must};
-use crate::machine::index::Hasher;
-use crate::machine::key::Key;
-use crate::machine::named::NamedTable;
-use crate::machine::table::{Ref, Table};
-use crate::machine::work_queue::{ChannelOrder, Item, ItemState};
-use crate::time::ClusterTime;
+use crate::base::hash::hash64;
+use crate::base::ids::{ItemId, ZoneId};
+use crate::base::limits::SELECTORS_MAX;
+use crate::base::time::ClusterTime;
+use crate::collections::hash_index::Hasher;
+use crate::collections::named_table::NamedTable;
+use crate::collections::table::{Ref, Table};
+use crate::machine::integrity::audit::{Checked, must};
+use crate::machine::work_queue::{Item, ItemState};
+use crate::protocol::key::Key;
+use crate::protocol::worker_request::ChannelOrder;
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet, BinaryHeap};
 use alloc::vec::Vec;
+use blocked_channels::GroupEntry;
 use core::cmp::Reverse;
 use core::ops::Bound;
-use groups::GroupEntry;
-use ready::{NextItem, Ready};
+use ready_channels::{NextItem, Ready};
 
-mod groups;
-mod ranked;
-mod ready;
-mod verdicts;
+mod blocked_channels;
+mod channel_tree;
+mod ready_channels;
+mod worker_verdicts;
 
-pub(in crate::machine) use groups::{ChannelGroup, Reopening, Room, Scope};
-pub(in crate::machine) use ready::{Walk, WalkPosition};
-pub(in crate::machine) use verdicts::{KindBits, KindId, Verdicts, WorkerKind, WorkerKinds};
+pub(in crate::machine) use blocked_channels::{ChannelGroup, Reopening, Room, Scope};
+pub(in crate::machine) use ready_channels::{Walk, WalkPosition};
+pub(in crate::machine) use worker_verdicts::{KindBits, KindId, Verdicts, WorkerKind, WorkerKinds};
 
 /// The nodes of search trees that are visited when a channel moves among the ready ones, in a large queue.
 pub(in crate::machine) const RELIST_VISITS: usize = 64;

@@ -1,16 +1,16 @@
 //! The locks that are held or waited for, and how they are shared.
 
 use super::Queues;
-use crate::ids::ZoneId;
-use crate::machine::audit::{Checked, must};
-use crate::machine::command::Mode;
-use crate::machine::holder_counts::{HolderCounts, PackedMode};
-use crate::machine::index::Hasher;
-use crate::machine::key::Key;
-use crate::machine::named::NamedTable;
-use crate::machine::parts::Part;
-use crate::machine::state::Lock;
-use crate::machine::table::{Ref, Table};
+use crate::base::ids::ZoneId;
+use crate::collections::hash_index::Hasher;
+use crate::collections::named_table::NamedTable;
+use crate::collections::table::{Ref, Table};
+use crate::machine::integrity::audit::{Checked, must};
+use crate::machine::store::holder_counts::{HolderCounts, PackedMode};
+use crate::machine::store::records::Lock;
+use crate::protocol::command::Mode;
+use crate::protocol::key::Key;
+use crate::protocol::lock_set::Part;
 use alloc::vec::Vec;
 
 /// The locks that are held or waited for. Other locks have no record.

@@ -1,10 +1,10 @@
 //! The data on locks, and its size in each zone.
 
 use super::per_zone::PerZone;
-use crate::machine::audit::{Checked, must};
-use crate::machine::index::Hasher;
-use crate::machine::named::NamedTable;
-use crate::machine::state::LockMetadata;
+use crate::collections::hash_index::Hasher;
+use crate::collections::named_table::NamedTable;
+use crate::machine::integrity::audit::{Checked, must};
+use crate::machine::store::records::LockMetadata;
 
 /// The locks that have data or a gate, whether they are held or not.
 #[derive(Debug, Default)]

@@ -1,6 +1,6 @@
 //! What each zone uses of something that a quota limits.
 
-use crate::ids::ZoneId;
+use crate::base::ids::ZoneId;
 use alloc::collections::BTreeMap;
 
 /// A number for each zone. A zone keeps its entry at zero, so that counting allocates nothing.

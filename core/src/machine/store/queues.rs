@@ -2,21 +2,21 @@
 
 use super::per_zone::PerZone;
 use super::{Grants, Locks, Tickets};
-use crate::ids::ZoneId;
-use crate::machine::audit::{Checked, Violation, must};
-use crate::machine::hold::Wanted;
-use crate::machine::holder_counts::Conversions;
-use crate::machine::key::is_counter;
+use crate::base::ids::ZoneId;
+use crate::collections::table::{Ref, Table};
+use crate::machine::integrity::audit::{Checked, Violation, must};
 use crate::machine::limit::hash_of_counted;
-use crate::machine::order::{self, Side, TreeLinks};
-use crate::machine::queue_key::QueueKey;
-use crate::machine::state::{Lock, QueueEntry, Ticket, WaitQueue};
-use crate::machine::table::{Ref, Table};
-use at_limits::AtLimits;
+use crate::machine::lock::grant::Wanted;
+use crate::machine::store::holder_counts::Conversions;
+use crate::machine::store::queue_key::QueueKey;
+use crate::machine::store::queue_tree::{self, Side, TreeLinks};
+use crate::machine::store::records::{Lock, QueueEntry, Ticket, WaitQueue};
+use crate::protocol::key::is_counter;
 use core::iter::successors;
 use core::mem::replace;
+use limit_waiters::AtLimits;
 
-mod at_limits;
+mod limit_waiters;
 
 /// The queues of all locks that claims wait for.
 #[derive(Debug, Default)]
@@ -53,32 +53,32 @@ impl Queues {
 
     /// The first entry of a queue.
     pub(crate) fn first(&self, queue: &WaitQueue) -> Option<Ref<QueueEntry>> {
-        order::nth(&self.entries, queue.entries, 0)
+        queue_tree::nth(&self.entries, queue.entries, 0)
     }
 
     /// The next entry to serve: the first that is not being offered the lock.
     pub(crate) fn front(&self, queue: &WaitQueue) -> Option<Ref<QueueEntry>> {
-        order::nth(&self.entries, queue.entries, queue.offered)
+        queue_tree::nth(&self.entries, queue.entries, queue.offered)
     }
 
     /// The last entry in the queue of a lock.
     pub(crate) fn last(&self, lock: &Lock) -> Option<Ref<QueueEntry>> {
-        order::last(&self.entries, self.of(lock)?.entries, |_| true)
+        queue_tree::last(&self.entries, self.of(lock)?.entries, |_| true)
     }
 
     /// The entry just before this one in its queue.
     pub(crate) fn before(&self, at: Ref<QueueEntry>) -> Option<Ref<QueueEntry>> {
-        order::beside(&self.entries, at, Side::Before)
+        queue_tree::beside(&self.entries, at, Side::Before)
     }
 
     /// The entry just behind this one in its queue.
     pub(crate) fn behind(&self, at: Ref<QueueEntry>) -> Option<Ref<QueueEntry>> {
-        order::beside(&self.entries, at, Side::After)
+        queue_tree::beside(&self.entries, at, Side::After)
     }
 
     /// The number of entries before this one in its queue.
     pub(crate) fn rank(&self, at: Ref<QueueEntry>) -> u32 {
-        order::rank(&self.entries, at)
+        queue_tree::rank(&self.entries, at)
     }
 
     /// The first claim after this turn that waits at a counter of the limit with this hash.
@@ -163,7 +163,7 @@ impl Queues {
         }
         let (queue, queue_key) = (self.table.at_mut(queue), ticket.queue_key());
         let is_before = |entry: &QueueEntry| tickets.at(entry.ticket).queue_key() < queue_key;
-        let root = order::insert(&mut self.entries, queue.entries, at, is_before);
+        let root = queue_tree::insert(&mut self.entries, queue.entries, at, is_before);
         queue.entries = Some(root);
         if ticket.offered {
             queue.offered += 1;
@@ -185,7 +185,7 @@ impl Queues {
         let Some(root) = queue.entries else {
             panic!("an entry is in its queue");
         };
-        queue.entries = order::remove(&mut self.entries, root, at);
+        queue.entries = queue_tree::remove(&mut self.entries, root, at);
         self.at_limits.remove(at);
         if offered {
             queue.offered -= 1;
@@ -246,7 +246,7 @@ impl Queues {
     /// Checks the trees and the counts.
     pub(crate) fn audit(&self, tickets: &Tickets) -> Checked {
         for (_, queue) in self.table.iter() {
-            let is_sound = order::is_sound(&self.entries, queue.entries);
+            let is_sound = queue_tree::is_sound(&self.entries, queue.entries);
             must(is_sound, "a wait queue counts its entries")?;
         }
         let turn_of = |at| Some(tickets.at(self.entries.peek(at)?.ticket).own_queue_key());

@@ -1,13 +1,13 @@
 //! The outcomes of requests with keys, from which retries are answered.
 
 use super::per_zone::PerZone;
-use crate::ids::{RequestId, ZoneId};
-use crate::machine::audit::{Checked, must};
-use crate::machine::index::Hasher;
-use crate::machine::named::NamedTable;
-use crate::machine::state::{Outcome, Request};
-use crate::machine::table::Ref;
-use crate::time::ClusterTime;
+use crate::base::ids::{RequestId, ZoneId};
+use crate::base::time::ClusterTime;
+use crate::collections::hash_index::Hasher;
+use crate::collections::named_table::NamedTable;
+use crate::collections::table::Ref;
+use crate::machine::integrity::audit::{Checked, must};
+use crate::machine::store::records::{Outcome, Request};
 use alloc::vec::Vec;
 
 /// The requests with keys that are remembered, in all zones.

@@ -1,12 +1,12 @@
 //! Sessions, found by number and by identifier.
 
 use super::per_zone::PerZone;
-use crate::ids::{Fence, RequestSeq, ZoneId};
-use crate::machine::audit::{Checked, Violation, must};
-use crate::machine::index::{Hasher, Index};
-use crate::machine::named::NamedTable;
-use crate::machine::state::{Ending, Numbered, Session};
-use crate::machine::table::Ref;
+use crate::base::ids::{Fence, RequestSeq, ZoneId};
+use crate::collections::hash_index::{Hasher, Index};
+use crate::collections::named_table::NamedTable;
+use crate::collections::table::Ref;
+use crate::machine::integrity::audit::{Checked, Violation, must};
+use crate::machine::store::records::{Ending, Numbered, Session};
 use alloc::vec::Vec;
 
 /// The sessions of all zones. One that has ended stays until its grants and tickets are removed,

@@ -1,15 +1,15 @@
 //! Waiting claims.
 
 use super::Sessions;
-use crate::hash::hash64;
-use crate::ids::TicketId;
-use crate::machine::audit::{Checked, Violation, must};
-use crate::machine::callers::Callers;
-use crate::machine::index::Index;
-use crate::machine::list::{self, RingLinks};
-use crate::machine::named::NamedTable;
-use crate::machine::state::{Grant, Requester, Session, Ticket};
-use crate::machine::table::Ref;
+use crate::base::hash::hash64;
+use crate::base::ids::TicketId;
+use crate::collections::hash_index::Index;
+use crate::collections::named_table::NamedTable;
+use crate::collections::ring::{self, RingLinks};
+use crate::collections::table::Ref;
+use crate::machine::delivery::waiter_presence::Callers;
+use crate::machine::integrity::audit::{Checked, Violation, must};
+use crate::machine::store::records::{Grant, Requester, Session, Ticket};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
@@ -45,7 +45,7 @@ impl Tickets {
 
     /// The tickets of a session, oldest first.
     pub(crate) fn of(&self, session: &Session) -> impl Iterator<Item = &Ticket> {
-        let ring = list::members(session.tickets, |at| self.table.at(at).asked_after());
+        let ring = ring::members(session.tickets, |at| self.table.at(at).asked_after());
         ring.map(|at| self.table.at(at))
     }
 
@@ -66,7 +66,7 @@ impl Tickets {
         self.table.set_timer(at);
         if let Some(session) = self.table.at(at).session() {
             let ring = &mut sessions.at_mut(session).tickets;
-            *ring = Some(list::push_back(&mut self.table, *ring, at, of_session));
+            *ring = Some(ring::push_back(&mut self.table, *ring, at, of_session));
         }
     }
 
@@ -95,7 +95,7 @@ impl Tickets {
         }
         if let Some(session) = ticket.session() {
             let ring = &mut sessions.at_mut(session).tickets;
-            *ring = list::unlink(&mut self.table, *ring, at, of_session);
+            *ring = ring::unlink(&mut self.table, *ring, at, of_session);
         }
         self.table.remove(at)
     }

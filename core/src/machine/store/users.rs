@@ -1,11 +1,11 @@
 //! The users that hold locks or wait for them, and how many.
 
-use crate::ids::ZoneId;
-use crate::machine::audit::{Checked, must};
-use crate::machine::index::Hasher;
-use crate::machine::named::NamedTable;
-use crate::machine::state::User;
-use crate::machine::table::Ref;
+use crate::base::ids::ZoneId;
+use crate::collections::hash_index::Hasher;
+use crate::collections::named_table::NamedTable;
+use crate::collections::table::Ref;
+use crate::machine::integrity::audit::{Checked, must};
+use crate::machine::store::records::User;
 use alloc::vec::Vec;
 
 /// One record for each user and zone in which the user has locks. A cluster where no client

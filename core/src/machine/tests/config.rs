@@ -2,12 +2,12 @@
 
 use super::convert::convert;
 use super::*;
-use crate::config::Shared;
+use crate::base::ids::{ChangeId, ClusterId};
 use crate::config::{
-    Access, Change, ChangeConflict, ConfigVersion, Enforcement, Member, Policy, Quota,
+    Access, Change, ChangeConflict, ConfigVersion, Enforcement, Member, Policy, Quota, Shared,
 };
-use crate::ids::{ChangeId, ClusterId};
-use command::Configure;
+use crate::protocol::answer;
+use crate::protocol::command::Configure;
 
 fn genesis() -> Shared {
     let member = |node| Member {

@@ -1,7 +1,7 @@
 //! The rules for the conversion of a grant.
 
 use super::*;
-use crate::machine::command::Mode::{ConcurrentRead, ConcurrentWrite, Null, ProtectedWrite};
+use crate::protocol::command::Mode::{ConcurrentRead, ConcurrentWrite, Null, ProtectedWrite};
 
 const fn permits(n: u32, capacity: u32) -> Mode {
     Mode::Permits { n, capacity }

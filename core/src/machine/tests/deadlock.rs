@@ -1,9 +1,9 @@
 //! Deadlocks: claims that would wait for each other in a circle.
 
 use super::*;
-use crate::limits::{CYCLE_SHOWN_MAX, DEADLOCK_SEARCHES_MAX};
+use crate::base::limits::{CYCLE_SHOWN_MAX, DEADLOCK_SEARCHES_MAX};
 use crate::machine::DryRun;
-use crate::machine::command::Convert;
+use crate::protocol::command::Convert;
 use std::format;
 use std::string::String;
 

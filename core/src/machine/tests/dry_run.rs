@@ -2,8 +2,9 @@
 
 use super::workload::{Choice, Workload, entries, limits, pick, sound};
 use super::*;
-use crate::limits::BLOCKERS_SHOWN_MAX;
+use crate::base::limits::BLOCKERS_SHOWN_MAX;
 use crate::machine::DryRun;
+use crate::protocol::log_codec;
 use alloc::collections::BTreeSet;
 use alloc::vec;
 use proptest::prelude::*;
@@ -88,7 +89,7 @@ fn is_done(answer: &Answer, ends: &[Blocker], lost: &BTreeSet<Fence>, served: us
 }
 
 proptest! {
-    #![proptest_config(crate::cases::cases(600))]
+    #![proptest_config(crate::base::test_cases::cases(600))]
 
     #[test]
     fn a_dry_run_predicts_what_happens(
@@ -112,7 +113,7 @@ proptest! {
             let outcome = load.machine.dry_run(&command);
             let before = held(&load.machine);
             let (stamp, slot) = (load.machine.stamp(), load.machine.applied().next());
-            let entry = Entry::new(EntryKind::Batch, stamp, &[codec::encode(&command)]);
+            let entry = Entry::new(EntryKind::Batch, stamp, &[log_codec::encode(&command)]);
             let mut events = vec![];
             load.machine.apply(slot, &entry, &mut events);
             let answers = events.iter().rev().filter_map(|event| match event {

@@ -1,6 +1,7 @@
 //! An operator takes a lock from its holder.
 
 use super::*;
+use crate::protocol::answer;
 use alloc::vec;
 
 fn forced(fence: Fence, remaining_ms: Option<u64>) -> Answer {

@@ -246,8 +246,8 @@ fn a_restored_server_knows_what_came_after() {
 #[test]
 #[cfg(feature = "long-tests")]
 fn long_keys_take_no_more_room_than_short_ones() {
-    use crate::limits::{HISTORY_BYTES_MAX, HISTORY_PAGE_BYTES};
-    use crate::machine::key::Value;
+    use crate::base::limits::{HISTORY_BYTES_MAX, HISTORY_PAGE_BYTES};
+    use crate::protocol::key::Value;
     let mut world = World::new();
     let pairs = ["a", "b", "c"].map(|name| (name, Value::String("x".repeat(4_000))));
     let long = Key::from_pairs(&pairs).unwrap();

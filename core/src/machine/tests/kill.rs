@@ -1,7 +1,7 @@
 //! An operator ends a client's session.
 
 use super::*;
-use crate::limits::KILLED_TOLD_MAX;
+use crate::base::limits::KILLED_TOLD_MAX;
 use alloc::vec;
 
 fn killed(session: SessionId, remaining_ms: u64) -> Answer {

@@ -1,7 +1,7 @@
 //! The six classical modes, and permits.
 
 use super::*;
-use crate::machine::command::Mode::{ConcurrentRead, ConcurrentWrite, Null, ProtectedWrite};
+use crate::protocol::command::Mode::{ConcurrentRead, ConcurrentWrite, Null, ProtectedWrite};
 
 const fn permits(n: u32, capacity: u32) -> Mode {
     Mode::Permits { n, capacity }

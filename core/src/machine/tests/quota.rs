@@ -4,7 +4,7 @@ use super::config::{configured, world};
 use super::snapshots::Written;
 use super::*;
 use crate::config::{Change, Enforcement, Quota, Right, Rule, UserQuota, Verb};
-use crate::machine::key::locks_named;
+use crate::protocol::key::locks_named;
 use alloc::string::ToString;
 use core::num::NonZeroU32;
 

@@ -4,7 +4,8 @@ use super::config::{configured, world};
 use super::snapshots::Written;
 use super::*;
 use crate::config::{Change, Right, Rule, UserQuota, Verb};
-use crate::machine::key::locks_named;
+use crate::protocol::command;
+use crate::protocol::key::locks_named;
 use alloc::format;
 
 const BATCH: usize = 4;

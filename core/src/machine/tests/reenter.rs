@@ -1,6 +1,7 @@
 //! Counted re-entry by the same session.
 
 use super::*;
+use crate::protocol::answer;
 
 /// A re-entrant claim for these keys.
 fn again(names: &[(&str, Mode)], wait_ms: u64) -> Operation {

@@ -1,7 +1,7 @@
 //! A promised end moves earlier only by a renewal that names the last one.
 
 use super::*;
-use crate::machine::level::Notice;
+use crate::protocol::log_codec::{self, Notice};
 
 impl World {
     /// Renews lock `a`. Returns the answer's number and kept end, and the time that is left.
@@ -77,7 +77,7 @@ fn a_lease_from_before_the_rise_of_the_level_cannot_be_named_by_its_grant() {
     let level = Level::SENDER_TIME.get();
     world.entry(
         EntryKind::Batch,
-        &[codec::encode_notice(Notice::Rise { level })],
+        &[log_codec::encode_notice(Notice::Rise { level })],
     );
     let late = world.renew_after(fence, Some(500), Some(0));
     assert_eq!(late, (Some(1), Some(60_000), 60_000));
@@ -106,13 +106,13 @@ fn the_named_renewal_has_a_format_of_its_own_in_the_log() {
             until: ClusterTime::from_nanos(9),
             follows: None,
             renewal: Some(2),
-            checked: checked.map(crate::ids::ChangeId::new),
+            checked: checked.map(crate::base::ids::ChangeId::new),
             checked_fence: None,
         };
         let operation = renew("a", Fence::new(3), Some(500));
         let bytes = world.encode(validity, Client::None, operation);
         let hex: std::string::String = bytes.iter().map(|b| std::format!("{b:02x}")).collect();
         assert!(hex.contains(envelope), "{hex}");
-        assert_eq!(codec::decode(&bytes).unwrap().validity, validity);
+        assert_eq!(log_codec::decode(&bytes).unwrap().validity, validity);
     }
 }

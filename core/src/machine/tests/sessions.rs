@@ -1,5 +1,6 @@
 use super::snapshots::Written;
 use super::*;
+use crate::protocol::answer;
 
 #[test]
 fn a_session_lives_by_its_keep_alives_and_its_locks_with_it() {

@@ -3,8 +3,8 @@
 use super::snapshot::{Restore, RestoreError, Slice};
 use super::workload::{Choice, Workload, entries, limits};
 use super::*;
-use crate::cases::sample;
-use crate::ids::SnapshotId;
+use crate::base::ids::SnapshotId;
+use crate::base::test_cases::sample;
 use alloc::vec;
 use proptest::prelude::*;
 
@@ -145,7 +145,7 @@ fn goes_on(
 }
 
 proptest! {
-    #![proptest_config(crate::cases::cases(60))]
+    #![proptest_config(crate::base::test_cases::cases(60))]
 
     #[test]
     fn a_restored_machine_goes_on_as_the_one_that_wrote_it(

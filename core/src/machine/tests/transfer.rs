@@ -2,7 +2,7 @@
 
 use super::convert::convert;
 use super::*;
-use crate::limits::ANSWER_MS;
+use crate::base::limits::ANSWER_MS;
 
 const WAIT_MS: u64 = 60_000;
 

@@ -2,10 +2,11 @@
 
 use super::snapshots::Written;
 use super::*;
+use crate::base::ids::{ChangeId, ClusterId};
 use crate::config::{Change, Member, Policy, Role, Seat, Shared};
-use crate::ids::{ChangeId, ClusterId};
+use crate::protocol::command::Configure;
+use crate::protocol::log_codec;
 use alloc::vec;
-use command::Configure;
 use proptest::prelude::*;
 use snapshot::{Restore, RestoreError};
 
@@ -87,7 +88,7 @@ fn entry(machine: &Machine, ms: u64, choices: &[Choice], sent: &mut Vec<Bytes>) 
                 boot: Boot::new(1),
                 seq: 1 + sent.len() as u64,
             };
-            codec::encode(&Command {
+            log_codec::encode(&Command {
                 validity: Validity::ALWAYS,
                 zone: ZoneId::new(0),
                 principal: Bytes::new(),
@@ -174,7 +175,7 @@ fn of_changes(events: &[Event]) -> Vec<&Event> {
 }
 
 proptest! {
-    #![proptest_config(crate::cases::cases(100))]
+    #![proptest_config(crate::base::test_cases::cases(100))]
 
     #[test]
     fn all_that_it_keeps_is_what_the_others_have(
@@ -189,7 +190,7 @@ proptest! {
                 0 => Entry::leader_start(
                     Ballot::opening(full.shared().epoch()).above(NodeId::new(1 + step % 3)),
                     ClusterTime::ZERO.plus(Duration::from_millis(ms)),
-                    &codec::encode_start(Fence::new(1 << 20), Level::LATEST),
+                    &log_codec::encode_start(Fence::new(1 << 20), Level::LATEST),
                 ),
                 1 => stop(&full).unwrap_or_else(|| entry(&full, ms, choices, &mut sent)),
                 _ => entry(&full, ms, choices, &mut sent),

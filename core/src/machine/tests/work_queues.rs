@@ -1,13 +1,14 @@
 //! Work queues: items in channels, and their workers.
 
-use super::limited::{give_back, offers, pairs, set};
+use super::limit_claims::{give_back, offers, pairs, set};
 use super::*;
-use crate::ids::ItemId;
-use crate::limits::FAILED_KEPT;
-use crate::machine::answer::Table;
-use crate::machine::command::Write;
-use crate::machine::selector::Selector;
-use crate::machine::work_queue::{ChannelOrder, ItemState, ItemView};
+use crate::base::ids::ItemId;
+use crate::base::limits::FAILED_KEPT;
+use crate::machine::work_queue::{ItemState, ItemView};
+use crate::protocol::answer::Table;
+use crate::protocol::command::Write;
+use crate::protocol::selector::Selector;
+use crate::protocol::worker_request::ChannelOrder;
 use alloc::format;
 use alloc::string::{String, ToString};
 
@@ -530,7 +531,7 @@ fn a_snapshot_with_a_wrong_byte_is_refused_or_is_a_possible_state() {
     );
     let bytes = snapshots::Written::of(&mut world.machine).bytes();
     assert_eq!(snapshots::refused_or_written(&bytes), None);
-    for at in crate::cases::sample(2..bytes.len()) {
+    for at in crate::base::test_cases::sample(2..bytes.len()) {
         let mut changed = bytes.clone();
         changed[at] ^= 1;
         snapshots::refused_or_written(&changed);

@@ -2,9 +2,10 @@
 
 use super::history::Follower;
 use super::*;
-use crate::limits::DEADLOCK_VISITS_MAX;
-use crate::machine::command::Write;
-use crate::machine::key::Value;
+use crate::base::limits::DEADLOCK_VISITS_MAX;
+use crate::protocol::command::Write;
+use crate::protocol::key::Value;
+use crate::protocol::log_codec;
 use alloc::vec;
 use proptest::prelude::*;
 
@@ -395,11 +396,13 @@ impl Workload {
                 true => Level::FIRST,
                 false => self.machine.level(),
             };
-            let note = codec::encode_start(floor, level);
+            let note = log_codec::encode_start(floor, level);
             Entry::leader_start(Ballot::ZERO, stamp, &note)
         } else {
             let commands = choices.iter().map(|choice| self.command(*choice));
-            let encoded: Vec<Bytes> = commands.map(|command| codec::encode(&command)).collect();
+            let encoded: Vec<Bytes> = commands
+                .map(|command| log_codec::encode(&command))
+                .collect();
             Entry::new(EntryKind::Batch, stamp, &encoded)
         };
         let mut events = vec![];
@@ -440,7 +443,7 @@ impl Workload {
 }
 
 proptest! {
-    #![proptest_config(crate::cases::cases(100))]
+    #![proptest_config(crate::base::test_cases::cases(100))]
 
     /// Whatever bytes are in the log, every server treats them alike, and the machine stays sound.
     #[test]
@@ -454,7 +457,7 @@ proptest! {
             load.pass(time);
             let mut encoded = vec![];
             for choice in choices {
-                let mut bytes = codec::encode(&load.command(choice)).to_vec();
+                let mut bytes = log_codec::encode(&load.command(choice)).to_vec();
                 let at = at.index(bytes.len());
                 bytes[at] = byte;
                 encoded.push(Bytes::from(bytes));

@@ -1,8 +1,8 @@
 //! The last failed attempt at an item. Items keep it from the third level on.
 
-use crate::limits::REASON_BYTES_MAX;
-use crate::machine::answer::Loss;
-use crate::machine::command::{Cause, Operation};
+use crate::base::limits::REASON_BYTES_MAX;
+use crate::protocol::answer::Loss;
+use crate::protocol::command::{Cause, Operation};
 use alloc::format;
 use alloc::string::String;
 use bytes::Bytes;
@@ -81,11 +81,4 @@ impl<'a> FailureReport<'a> {
             reason,
         }
     }
-}
-
-pub(in crate::machine) const fn check_reason(reason: &str) -> Result<(), &'static str> {
-    if reason.len() > REASON_BYTES_MAX {
-        return Err("the reason can have at most 255 bytes");
-    }
-    Ok(())
 }

@@ -8,14 +8,12 @@
 //! ```
 
 use super::ItemFailure;
-use crate::ids::{ItemId, ZoneId};
-use crate::limits::{
-    FAILED_KEPT, ITEM_BYTES_MAX, ITEM_DELAY_MS_MAX, PRIORITY_MAX, RETRY_FIRST, RETRY_MAX,
-};
-use crate::machine::key::Key;
-use crate::machine::level::Level;
+use crate::base::ids::{ItemId, ZoneId};
+use crate::base::level::Level;
+use crate::base::limits::{FAILED_KEPT, RETRY_FIRST, RETRY_MAX};
+use crate::base::time::ClusterTime;
 use crate::machine::store::Marks;
-use crate::time::ClusterTime;
+use crate::protocol::key::Key;
 use alloc::boxed::Box;
 use bytes::Bytes;
 
@@ -104,32 +102,6 @@ pub(crate) struct Item {
     pub(in crate::machine) is_replaced: bool,
     /// The last failed attempt.
     pub(in crate::machine) failure: Option<Box<ItemFailure>>,
-}
-
-pub(in crate::machine) fn check_push(
-    channel: &Key,
-    data: &[u8],
-    delay_ms: u64,
-    priority: u8,
-) -> Result<(), &'static str> {
-    if data.len() > ITEM_BYTES_MAX {
-        return Err("an item can have at most 16 KiB");
-    }
-    if delay_ms > ITEM_DELAY_MS_MAX {
-        return Err("an item can be delayed by at most a year");
-    }
-    if priority > PRIORITY_MAX {
-        return Err("the priority must be from 0 to 9");
-    }
-    channel.check_channel()
-}
-
-/// Checks a key that stands for a whole queue. With further pairs, a right to one channel would do.
-pub(in crate::machine) fn check_queue(queue: &Key) -> Result<(), &'static str> {
-    if queue.own_pairs().is_some() {
-        return Err("a queue is named by the pair _queue alone");
-    }
-    queue.check_channel()
 }
 
 impl Item {

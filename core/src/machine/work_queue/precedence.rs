@@ -3,15 +3,15 @@
 //! an unfinished search is decided in a later entry.
 
 use super::search::Unfinished;
-use crate::ids::ZoneId;
+use crate::base::ids::ZoneId;
+use crate::collections::table::Ref;
 use crate::machine::Machine;
-use crate::machine::answer::Refusal;
-use crate::machine::indirect::Resolved;
-use crate::machine::key::{Key, KeyKind, is_counter};
-use crate::machine::parts::Part;
-use crate::machine::queue_key::QueueKey;
-use crate::machine::state::Lock;
-use crate::machine::table::Ref;
+use crate::machine::execute::indirect_claims::Resolved;
+use crate::machine::store::queue_key::QueueKey;
+use crate::machine::store::records::Lock;
+use crate::protocol::answer::Refusal;
+use crate::protocol::key::{Key, KeyKind, is_counter};
+use crate::protocol::lock_set::Part;
 use alloc::vec::Vec;
 
 impl Machine {

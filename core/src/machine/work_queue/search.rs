@@ -1,8 +1,8 @@
 //! Finds the channel for a worker: the first in its order that it accepts, and that no lock blocks.
 //!
 //! A search remembers why it skips a channel, and later searches do not visit that channel again. A
-//! blocked channel joins the group at its lock (`store/items/groups.rs`), and a rejected one gets verdicts
-//! (`store/items/verdicts.rs`). Each such step counts towards the entry's allowance. A search that runs
+//! blocked channel joins the group at its lock (`store/items/blocked_channels.rs`), and a rejected one gets verdicts
+//! (`store/items/worker_verdicts.rs`). Each such step counts towards the entry's allowance. A search that runs
 //! out of steps has no result, and is made again in a later entry. What is remembered never changes the
 //! result, but it decides in which entry that comes. So it is in the snapshot.
 //!
@@ -10,20 +10,21 @@
 //! these, each search takes a channel out of each, so that it pays for a group only as often as channels
 //! have joined that.
 
-use super::{ChannelOrder, Item, Take};
-use crate::hash::{hash64, hash64_after};
-use crate::ids::ZoneId;
-use crate::limits::{SEARCH_STEPS_MAX, WORKER_KINDS_KEPT};
+use super::Item;
+use crate::base::hash::{hash64, hash64_after};
+use crate::base::ids::ZoneId;
+use crate::base::level::Level;
+use crate::base::limits::{SEARCH_STEPS_MAX, WORKER_KINDS_KEPT};
+use crate::collections::table::Ref;
 use crate::machine::Machine;
-use crate::machine::command::Mode;
-use crate::machine::indirect::Resolved;
-use crate::machine::key::{Key, KeyKind, LIMIT_NAME, QUEUE_NAME, is_counter, text_in};
-use crate::machine::level::Level;
-use crate::machine::parts::Part;
-use crate::machine::queue_key::QueueKey;
-use crate::machine::state::{Grant, Lock};
+use crate::machine::execute::indirect_claims::Resolved;
+use crate::machine::store::queue_key::QueueKey;
+use crate::machine::store::records::{Grant, Lock};
 use crate::machine::store::{ChannelGroup, Room, Scope, Turn, Walk, WorkQueue};
-use crate::machine::table::Ref;
+use crate::protocol::command::Mode;
+use crate::protocol::key::{Key, KeyKind, LIMIT_NAME, QUEUE_NAME, is_counter, text_in};
+use crate::protocol::lock_set::Part;
+use crate::protocol::worker_request::{ChannelOrder, Take};
 use alloc::borrow::Cow;
 use alloc::vec::Vec;
 
@@ -91,7 +92,7 @@ impl Search {
     }
 
     /// A search that is short enough for one slice of a query. If it does not finish, the dry run scans
-    /// the queue instead (`scan.rs`).
+    /// the queue instead (`dry_run_scan.rs`).
     pub(in crate::machine) fn of_dry_run() -> Self {
         Self::with_steps(SEARCH_STEPS_MAX)
     }

@@ -1,13 +1,13 @@
 //! Items and work queues, as queries show them.
 
 use super::{Item, ItemFailure, ItemState};
-use crate::ids::{Fence, ItemId, ZoneId};
-use crate::machine::hold::millis;
-use crate::machine::key::{ITEM_NAME, Key, QUEUE_NAME, Value};
+use crate::base::ids::{Fence, ItemId, ZoneId};
+use crate::base::name_pairs::RawPair;
+use crate::base::time::ClusterTime;
+use crate::machine::lock::grant::millis;
 use crate::machine::store::WorkQueue;
 use crate::machine::{Machine, u64_of};
-use crate::pairs::RawPair;
-use crate::time::ClusterTime;
+use crate::protocol::key::{ITEM_NAME, Key, QUEUE_NAME, Value};
 use alloc::string::{String, ToString};
 use bytes::Bytes;
 use core::ops::Bound;

@@ -3,19 +3,20 @@
 //! Each ready channel that a waiting worker accepts is in a group at a lock that blocks it, unless a limit
 //! stops the whole queue. So a permit concerns workers only if channels wait at its counter.
 
-use super::{Item, ItemState, Take};
-use crate::hash::hash64;
-use crate::ids::ZoneId;
+use super::{Item, ItemState};
+use crate::base::hash::hash64;
+use crate::base::ids::ZoneId;
+use crate::base::name_pairs::RawPair;
+use crate::collections::table::Ref;
 use crate::machine::Machine;
-use crate::machine::answer::Event;
-use crate::machine::audit::{Checked, must};
-use crate::machine::key::{Key, KeyKind, LIMIT_NAME, QUEUE_NAME, text_in};
-use crate::machine::parts::Part;
-use crate::machine::queue_key::QueueKey;
-use crate::machine::selector::Selector;
-use crate::machine::state::Lock;
-use crate::machine::table::Ref;
-use crate::pairs::RawPair;
+use crate::machine::integrity::audit::{Checked, must};
+use crate::machine::store::queue_key::QueueKey;
+use crate::machine::store::records::Lock;
+use crate::protocol::answer::Event;
+use crate::protocol::key::{Key, KeyKind, LIMIT_NAME, QUEUE_NAME, text_in};
+use crate::protocol::lock_set::Part;
+use crate::protocol::selector::Selector;
+use crate::protocol::worker_request::Take;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 

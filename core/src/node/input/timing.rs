@@ -1,7 +1,7 @@
 //! What orders a request in time, however long it was delayed on its way to the node.
 
-use crate::ids::Slot;
-use crate::time::HostTime;
+use crate::base::ids::Slot;
+use crate::base::time::HostTime;
 
 /// When a request was sent and received, and which renewal it follows.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]

@@ -1,8 +1,8 @@
 //! The answers that a server gives without the log.
 
 use super::{Forbidden, NotReady, UserTooFast};
+use crate::base::ids::Slot;
 use crate::config::Unauthenticated;
-use crate::ids::Slot;
 use alloc::boxed::Box;
 
 /// Why a request got no answer from the log.

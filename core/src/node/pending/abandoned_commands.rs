@@ -6,8 +6,8 @@
 //! tells apart bound how many there are.
 
 use super::PendingCommands;
+use crate::base::time::ClusterTime;
 use crate::replica::message::Refused;
-use crate::time::ClusterTime;
 use alloc::vec::Vec;
 use bytes::Bytes;
 

@@ -5,11 +5,11 @@
 //! only lasts longer.
 
 use super::{AbandonedTicket, PendingCommands};
-use crate::fair_queue::{FairQueue, Lane};
-use crate::ids::{SessionId, ZoneId};
-use crate::machine::command::Operation;
+use crate::base::ids::{SessionId, ZoneId};
+use crate::collections::fair_queue::{FairQueue, Lane};
 use crate::node::Node;
-use crate::node::earlier::OPEN_MAX;
+use crate::node::pending::restart_cleanup::OPEN_MAX;
+use crate::protocol::command::Operation;
 use alloc::collections::{BTreeSet, VecDeque};
 
 /// The reports that are not proposed yet. Zones take turns.

@@ -1,10 +1,10 @@
 //! How much of this server's queues each lane occupies, so that a flood fills only its own part.
 
 use super::ReplyTo;
-use crate::fair_queue::{Lane, LaneCounts, has_room};
-use crate::ids::ZoneId;
-use crate::machine::command::Operation;
+use crate::base::ids::ZoneId;
+use crate::collections::fair_queue::{Lane, LaneCounts, has_room};
 use crate::node::Queues;
+use crate::protocol::command::Operation;
 
 #[derive(Debug, Default, Eq, PartialEq)]
 pub(super) struct Occupancy {

@@ -1,8 +1,8 @@
 //! Finds the command for whose answer a caller waits. Tags are chosen by this server, and the index is
 //! never iterated, so its hash needs no seed.
 
-use crate::hash::hash64_after;
-use crate::ids::Tag;
+use crate::base::hash::hash64_after;
+use crate::base::ids::Tag;
 use hashbrown::HashTable;
 
 /// The numbers of commands by the tags of their callers.

@@ -1,9 +1,9 @@
 //! The callers of this server that wait for a ticket.
 
 use super::PendingCommands;
+use crate::base::ids::{Tag, TicketId, ZoneId};
 use crate::config::Identity;
-use crate::ids::{Tag, TicketId, ZoneId};
-use crate::machine::command::Client;
+use crate::protocol::command::Client;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::ops::Bound::{Excluded, Unbounded};

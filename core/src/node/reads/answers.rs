@@ -1,18 +1,18 @@
 //! Builds the answer to a query, as far as its reader may see.
 
 use super::backlog::ReadyQuery;
+use crate::base::ids::ZoneId;
+use crate::base::limits::PACE_LOOKS_MAX;
+use crate::base::time::ClusterTime;
 use crate::config::{Identity, Reach};
-use crate::ids::ZoneId;
-use crate::limits::PACE_LOOKS_MAX;
 use crate::machine::ReadBudget;
-use crate::machine::answer::Refusal;
-use crate::machine::command::{Command, Operation};
 use crate::node::Node;
 use crate::node::input::{Query, Verify};
 use crate::node::output::{Failure, Reply};
 use crate::node::rights::{leave_out, leave_out_others};
+use crate::protocol::answer::Refusal;
+use crate::protocol::command::{Command, Operation};
 use crate::query::{self, DryRun, Progress, Reader, SessionContents};
-use crate::time::ClusterTime;
 use alloc::boxed::Box;
 use core::task::{Poll, ready};
 

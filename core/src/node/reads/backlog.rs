@@ -1,13 +1,13 @@
 //! The queries that this server's state can answer, until a round has time for them and their
 //! connection has room.
 
-use super::turns::{Place, Turns};
+use super::round_robin::{Place, Turns};
+use crate::base::ids::{ChangeId, Tag, ZoneId};
+use crate::base::time::ClusterTime;
 use crate::config::Identity;
-use crate::ids::{ChangeId, Tag, ZoneId};
 use crate::machine::Machine;
 use crate::node::input::Query;
 use crate::query::{EventQuery, Progress, Scope};
-use crate::time::ClusterTime;
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 

@@ -2,7 +2,7 @@
 //! that gives the right.
 
 use crate::config::{Verb, command, service_of};
-use crate::machine::key::{Key, KeyKind, locks_text};
+use crate::protocol::key::{Key, KeyKind, locks_text};
 use alloc::format;
 use alloc::string::{String, ToString};
 use core::fmt;

@@ -2,8 +2,8 @@
 
 use super::snapshots::{follower, work};
 use super::*;
-use crate::ids::SnapshotId;
-use crate::limits::BACKUPS_MAX;
+use crate::base::ids::SnapshotId;
+use crate::base::limits::BACKUPS_MAX;
 
 fn world() -> World {
     let mut world = World::new(3);

@@ -1,13 +1,12 @@
 //! The configuration changes once on all servers, and all hosts are told.
 
 use super::*;
-use crate::config::Change;
-use crate::config::Policy;
-use crate::ids::ChangeId;
-use crate::machine::answer::Refusal;
-use crate::machine::command::Configure;
+use crate::base::ids::ChangeId;
+use crate::config::{Change, Policy};
 use crate::node::input::Admin;
 use crate::node::output::NotReady;
+use crate::protocol::answer::Refusal;
+use crate::protocol::command::Configure;
 
 fn policy(expect: u64, members_min: u8) -> Ask {
     Ask::Admin(Admin::Configure(Configure {

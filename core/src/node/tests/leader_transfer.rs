@@ -3,9 +3,9 @@
 
 use super::*;
 use crate::config::Change;
-use crate::machine::command::Configure;
 use crate::node::input::{Admin, Proof, Space};
 use crate::node::output::{NotReady, Why};
+use crate::protocol::command::Configure;
 
 fn led(seconds: u32) -> World {
     let mut world = World::new(3);

@@ -1,11 +1,11 @@
 //! Members join and leave, and no lock is lost.
 
 use super::*;
+use crate::base::ids::Epoch;
 use crate::config::{PlannedRole, Role};
-use crate::ids::Epoch;
-use crate::machine::command::Configure;
 use crate::node::input::Admin;
 use crate::node::output::{Halt, OperatorEvent};
+use crate::protocol::command::Configure;
 use core::time::Duration;
 
 pub(super) fn change(world: &World, change: Change) -> Ask {
@@ -269,7 +269,7 @@ fn the_epoch_is_told_to_operators() {
 /// Power fails after each step of a change, and the servers continue it after the restart.
 #[test]
 fn a_change_survives_a_crash_anywhere() {
-    for steps in crate::cases::sample(1..60) {
+    for steps in crate::base::test_cases::sample(1..60) {
         let mut world = World::new(3);
         world.run(MS * 300);
         hold(&mut world, 1, "a");

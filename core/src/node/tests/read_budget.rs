@@ -1,11 +1,11 @@
 //! Queries share the budget of a round, and an exhausted budget delays an answer without changing it.
 
 use super::*;
-use crate::ids::{RequestSeq, SessionId, TicketId};
-use crate::limits::WATCH_PAUSE;
-use crate::machine::command::{Command, Operation, Validity};
-use crate::machine::key::path_prefix;
+use crate::base::ids::{RequestSeq, SessionId, TicketId};
+use crate::base::limits::WATCH_PAUSE;
 use crate::node::input::{Verify, Watch, Watched};
+use crate::protocol::command::{Command, Operation, Validity};
+use crate::protocol::key::path_prefix;
 use crate::query::{
     EventId, EventQuery, Group, ItemQuery, LimitQuery, Listing, Order, Paging, Scope, Selector,
     SessionQuery, TicketQuery,

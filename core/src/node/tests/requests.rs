@@ -1,17 +1,17 @@
 //! Each request is answered once, by the server that received it, whichever server leads.
 
 use super::*;
-use crate::ids::{RequestId, RequestSeq, SessionId, TicketId};
-use crate::limits::{COMMAND_ID_WINDOW, LEADER_PATIENCE, REQUEST_PATIENCE};
-use crate::machine::answer::{Grant, Refusal};
-use crate::machine::command::Operation;
+use crate::base::ids::{RequestId, RequestSeq, SessionId, TicketId};
+use crate::base::limits::{COMMAND_ID_WINDOW, LEADER_PATIENCE, REQUEST_PATIENCE};
 use crate::node::input::{Convert, Proof, Token};
+use crate::protocol::answer::{Grant, Refusal};
+use crate::protocol::command::Operation;
 use crate::query::LockView;
 
 mod abandoned_tickets;
 mod cut_off;
 mod deadlines;
-mod unheard;
+mod undelivered;
 
 /// Three servers, the first of which leads.
 fn cluster() -> World {

@@ -1,27 +1,27 @@
 //! Users do what rules allow, and see nothing else.
 
 use super::*;
+use crate::base::ids::{ChangeId, SessionId, TicketId};
 use crate::config::{Enforcement, KeyHash, Quota, Right, Role, Rule, UserQuota, Verb};
-use crate::ids::{ChangeId, SessionId, TicketId};
-use crate::machine::answer::Refusal;
-use crate::machine::command::{Cause, Configure, Force, Kill, Write};
-use crate::machine::key::locks_named;
-use crate::machine::parts::Part;
 use crate::node::input::{Admin, Proof, Token, Verify, Watch, Watched};
 use crate::node::output::Finding;
+use crate::protocol::answer::Refusal;
+use crate::protocol::command::{Cause, Configure, Force, Kill, Write};
+use crate::protocol::key::locks_named;
+use crate::protocol::lock_set::Part;
 use crate::query::{EventQuery, Listing, Scope, SessionQuery, TicketQuery};
 use alloc::boxed::Box;
 
-mod advice;
-mod audited;
+mod audit_log;
 mod cut_off;
-mod ended;
-mod guesses;
-mod large;
-mod logged;
+mod grant_hint;
+mod guessed_ids;
+mod proposed_requests;
 mod quota;
-mod reserved;
-mod waiting;
+mod recheck;
+mod reserved_names;
+mod revoked_watches;
+mod session_checks;
 
 const YEAR_MS: u64 = 365 * 24 * 3_600_000;
 
@@ -240,7 +240,8 @@ pub(super) fn samples(lock: &str) -> Vec<Ask> {
     let reads = queries(lock).into_iter();
     let reads = reads.flat_map(|query| [true, false].map(|stale| query.clone().ask(stale)));
     let asks = asks.into_iter().chain(others(lock)).chain(reads);
-    asks.chain(reserved::samples(&key(), &proof())).collect()
+    asks.chain(reserved_names::samples(&key(), &proof()))
+        .collect()
 }
 
 /// The verbs that allow a request about a lock under `deploy/`, and whether a rule must name that

@@ -1,9 +1,9 @@
 //! A round applies a bounded part of the log, and a flood of commands keeps no other zone waiting.
 
 use super::*;
-use crate::limits::{ENTRY_COST_MAX, GROUP_ENTRIES_MAX};
-use crate::machine::parts::Part;
+use crate::base::limits::{ENTRY_COST_MAX, GROUP_ENTRIES_MAX};
 use crate::node::input::Proof;
+use crate::protocol::lock_set::Part;
 use alloc::format;
 
 /// The commands of a flood.

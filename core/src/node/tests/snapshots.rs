@@ -1,7 +1,7 @@
 //! Snapshots of a node: how it makes, fetches and installs them, truncates its log and restarts.
 
 use super::*;
-use crate::ids::RequestId;
+use crate::base::ids::RequestId;
 use crate::machine;
 use crate::machine::snapshot::Restore;
 use crate::node::input::Proof;

@@ -1,10 +1,10 @@
 //! A third party asks whether a grant holds, by its fence or by its token.
 
 use super::*;
-use crate::ids::{Fence, RequestSeq, SessionId};
-use crate::machine::answer::Grant;
-use crate::machine::parts::Part;
+use crate::base::ids::{Fence, RequestSeq, SessionId};
 use crate::node::input::{Proof, Token, Verify};
+use crate::protocol::answer::Grant;
+use crate::protocol::lock_set::Part;
 use crate::query::Verdict;
 
 fn cluster() -> World {

@@ -1,11 +1,12 @@
 //! A watcher gets all events once, from any server.
 
 use super::*;
-use crate::ids::TicketId;
-use crate::limits::WATCH_PAUSE;
+use crate::base::ids::TicketId;
+use crate::base::limits::WATCH_PAUSE;
 use crate::machine::EventId;
-use crate::machine::parts::Part;
 use crate::node::input::{Watch, Watched};
+use crate::protocol::key;
+use crate::protocol::lock_set::Part;
 use crate::query::{EventPage, EventQuery, Scope, What};
 
 const WAIT: Duration = Duration::from_secs(5);
@@ -138,7 +139,7 @@ fn a_watcher_of_all_locks_gets_events_soon_and_resumes_at_another_server() {
 fn a_watch_of_a_prefix_waits_until_one_of_its_locks_has_an_event() {
     let (mut world, leader, other) = world();
     let some = Scope::Locks {
-        prefix: machine::key::path_prefix("b"),
+        prefix: key::path_prefix("b"),
         selector: None,
     };
     let tag = world.ask(other, Client::None, watch(some, None));

@@ -3,13 +3,13 @@
 //! A watcher is *idle* while nothing may have happened to it. Otherwise it is *due* for a check, or
 //! its search for events is in the backlog of queries.
 
+use crate::base::hash::hash64;
+use crate::base::ids::{Tag, ZoneId};
+use crate::base::time::HostTime;
+use crate::collections::counted_map::CountedMap;
 use crate::config::Identity;
-use crate::hash::hash64;
-use crate::ids::{Tag, ZoneId};
-use crate::node::counted_map::CountedMap;
 use crate::node::input::Watched;
 use crate::query::{EventId, EventQuery, Scope};
-use crate::time::HostTime;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
 use core::ops::Bound::{self, Excluded, Unbounded};

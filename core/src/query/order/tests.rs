@@ -1,5 +1,5 @@
 use super::*;
-use crate::machine::key::Key;
+use crate::protocol::key::Key;
 use alloc::string::{String, ToString};
 
 fn sorted(order: &str, keys: &[&str]) -> Vec<String> {

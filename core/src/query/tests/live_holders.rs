@@ -1,9 +1,10 @@
 //! Views of a lock with many expired claims that are not removed yet.
 
 use super::*;
-use crate::ids::{Ballot, Epoch, Fence};
-use crate::machine::level::Level;
-use crate::machine::{Limits, codec};
+use crate::base::ids::{Ballot, Epoch, Fence};
+use crate::base::level::Level;
+use crate::machine::Limits;
+use crate::protocol::log_codec;
 use core::task::Poll;
 
 const EXPIRED: u64 = 2_000;
@@ -21,7 +22,7 @@ fn after_mass_expiry() -> Machine {
         ..Limits::default()
     });
     let leader = Ballot::opening(Epoch::new(1)).above(NodeId::new(1));
-    let note = codec::encode_start(Fence::default(), Level::LATEST);
+    let note = log_codec::encode_start(Fence::default(), Level::LATEST);
     let start = Entry::leader_start(leader, ClusterTime::ZERO, &note);
     machine.apply(machine.applied().next(), &start, &mut Vec::new());
     let ttl_of = |seq| {

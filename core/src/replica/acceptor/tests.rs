@@ -2,8 +2,8 @@
 //! undecided.
 
 use super::*;
-use crate::ids::Boot;
-use crate::replica::candidate::Polling;
+use crate::base::ids::Boot;
+use crate::replica::election::candidate::Polling;
 use crate::replica::record::{Recovered, RecoveredEntry};
 use crate::replica::tests::{ballot, entry, start};
 use crate::replica::{Bounds, Window};

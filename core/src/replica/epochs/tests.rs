@@ -1,11 +1,11 @@
 //! What one acceptor does at the end of its epoch, message by message.
 
 use super::*;
+use crate::base::ids::{Boot, ClusterId, Epoch, NodeId, Round, Seed};
+use crate::base::time::ClusterTime;
 use crate::config::{Config, ConfigVersion, Member, Role as MemberRole, Seat};
-use crate::ids::{Boot, ClusterId, Epoch, NodeId, Round, Seed};
 use crate::replica::message::{Beat, Message, TimeHeard};
 use crate::replica::record::{Recovered, RecoveredEntry};
-use crate::time::ClusterTime;
 use alloc::vec;
 use bytes::Bytes;
 

@@ -1,8 +1,8 @@
 //! Forwards proposals to the leader, so that any server takes any request.
 
 use super::{LaneAndCost, Leading};
-use crate::ids::NodeId;
-use crate::limits::{LEADER_SILENCE, PROPOSALS_MAX};
+use crate::base::ids::NodeId;
+use crate::base::limits::{LEADER_SILENCE, PROPOSALS_MAX};
 use crate::replica::message::{Message, Proposal, Refused};
 use crate::replica::{Effect, Replica, Role};
 use alloc::collections::BTreeMap;

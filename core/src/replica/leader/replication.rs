@@ -1,13 +1,13 @@
 //! Sends proposed entries to the followers and counts their acknowledgements.
 
 use super::Leading;
+use crate::base::ids::{Ballot, NodeId, Slot};
+use crate::base::time::HostTime;
 use crate::entry::Entry;
-use crate::ids::{Ballot, NodeId, Slot};
 use crate::replica::fitness::Space;
 use crate::replica::log::MemoryLog;
 use crate::replica::message::Message;
 use crate::replica::{Effect, Replica, Role};
-use crate::time::HostTime;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::time::Duration;

@@ -1,7 +1,7 @@
 //! A quorum is a majority of complete promises, and it chooses the value of the highest ballot.
 
 use super::*;
-use crate::ids::{Epoch, Round};
+use crate::base::ids::{Epoch, Round};
 use alloc::vec;
 use bytes::Bytes;
 use proptest::prelude::*;

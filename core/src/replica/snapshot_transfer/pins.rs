@@ -5,9 +5,9 @@
 //! The log after such a snapshot stays as well, so that the peer can go on from it. The limit is a
 //! number of newer snapshots instead of a time, because the cost is log, which grows with the load.
 
-use crate::ids::{NodeId, Slot, SnapshotId};
-use crate::limits::{PIN_NEWER_MAX, PIN_PATIENCE};
-use crate::time::HostTime;
+use crate::base::ids::{NodeId, Slot, SnapshotId};
+use crate::base::limits::{PIN_NEWER_MAX, PIN_PATIENCE};
+use crate::base::time::HostTime;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 

@@ -2,16 +2,15 @@
 //! before it is durable.
 
 use super::*;
-use crate::config::Membership;
-use crate::config::{Config, Member};
-use crate::ids::{Ballot, Boot, ClusterId, Round, Seed};
-use crate::limits::PIN_NEWER_MAX;
+use crate::base::ids::{Ballot, Boot, ClusterId, Round, Seed};
+use crate::base::limits::PIN_NEWER_MAX;
+use crate::config::{Config, Member, Membership};
 use crate::replica::Until;
 use crate::replica::record::Recovered;
 use alloc::vec;
 use core::time::Duration;
 
-mod wishes;
+mod on_demand;
 
 const ID: SnapshotId = snapshot(90, 0xa4);
 

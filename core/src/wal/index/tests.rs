@@ -1,9 +1,9 @@
 //! A load reads only the parts that may have its slots, and finds what the model finds.
 
 use super::*;
-use crate::ids::{RecordNo, Seed};
+use crate::base::ids::{RecordNo, Seed};
+use crate::base::rng::Rng;
 use crate::replica::record::Record;
-use crate::rng::Rng;
 use crate::wal::testing::{Image, Log, accepted, entry};
 
 fn load(image: &Image, index: &SlotIndex, from: u64, upto: u64) -> (Vec<Entry>, u64) {

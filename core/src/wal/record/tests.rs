@@ -1,7 +1,7 @@
 //! The format of the header is frozen, and every bit of it is checked.
 
 use super::*;
-use crate::ids::SegmentNo;
+use crate::base::ids::SegmentNo;
 use crate::wal::testing::{ballot, hex, identity};
 
 fn head() -> RecordHeader {

@@ -1,7 +1,7 @@
 //! Reads one group, or decides why it cannot be read.
 
 use super::Verdict;
-use crate::ids::{Lsn, SegmentNo, Slot};
+use crate::base::ids::{Lsn, SegmentNo, Slot};
 use crate::wal::bytes::{is_zero, part, u64_of, written_end};
 use crate::wal::damage::{Damage, Problem, check_field};
 use crate::wal::record::{ALIGN, CheckedRecord, HEAD_BYTES, RecordKind, head_at, record_at};

@@ -1,7 +1,7 @@
 //! The format of a seal is frozen, and a seal is only valid if all of it is right.
 
 use super::*;
-use crate::hash::hash64;
+use crate::base::hash::hash64;
 use crate::wal::testing::{ballot, hex};
 use alloc::vec;
 

@@ -1,8 +1,8 @@
 //! A snapshot's file is valid only if every byte of it is right.
 
 use super::*;
-use crate::ids::Seed;
-use crate::rng::Rng;
+use crate::base::ids::Seed;
+use crate::base::rng::Rng;
 use crate::wal::testing::hex;
 
 const CLUSTER: ClusterId = ClusterId(*b"0123456789abcdef");

@@ -1,9 +1,9 @@
 //! The rules of a log whose beginning was removed. What is above the snapshot is recovered as if
 //! nothing had been removed, and only entries that a snapshot covers are removed.
 
-use crate::ids::{RecordNo, Seed, SegmentNo, Slot};
+use crate::base::ids::{RecordNo, Seed, SegmentNo, Slot};
+use crate::base::rng::Rng;
 use crate::replica::record::{Record, Recovered};
-use crate::rng::Rng;
 use crate::wal::damage::{Damage, Problem};
 use crate::wal::recovery::{Floor, SnapshotMissing, Tail};
 use crate::wal::superblock::{Superblock, open};

@@ -1,8 +1,8 @@
 //! Groups are whole sectors at the right offset, and describe their content.
 
 use super::*;
+use crate::base::hash::hash64;
 use crate::entry::Entry;
-use crate::hash::hash64;
 use crate::wal::testing::{Log, SIZES, accepted, entry, hex, writer};
 
 #[test]
@@ -112,7 +112,7 @@ fn a_full_group_and_a_record_too_large_are_typed_answers() {
     let commands = alloc::vec![Bytes::from_static(&[1; 24_000]); 2];
     let larger = Entry::new(
         crate::entry::EntryKind::Batch,
-        crate::time::ClusterTime::ZERO,
+        crate::base::time::ClusterTime::ZERO,
         &commands,
     );
     let refused = writer.append(RecordNo::new(3), &accepted(1, 2, larger));

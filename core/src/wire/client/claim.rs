@@ -1,15 +1,14 @@
 //! Encodes and decodes claims.
 
 use super::fields::Field;
-use super::numbers as n;
 use super::registers::{RegisterError, Registers, bad_value, missing};
-use super::{put_fixed, put_int};
-use crate::ids::SessionId;
-use crate::limits::{TTL_MS_DEFAULT, WAIT_MS_MAX};
-use crate::machine::command::{Acquire, Life};
-use crate::machine::parts::Parts;
+use super::{opcodes as n, put_fixed, put_int};
+use crate::base::ids::SessionId;
+use crate::base::limits::{TTL_MS_DEFAULT, WAIT_MS_MAX};
+use crate::base::token::{Bound, PrivateKey};
 use crate::node::input::{Ask, claim_said};
-use crate::token::{Bound, PrivateKey};
+use crate::protocol::command::{Acquire, Life};
+use crate::protocol::lock_set::Parts;
 use alloc::boxed::Box;
 use bytes::BufMut;
 

@@ -2,28 +2,26 @@
 
 use super::answers::decided;
 use super::claim::put_signature;
-use super::events;
 use super::fields::{Field, Fields};
-use super::numbers::{self as n, CommandRole};
+use super::limits_and_queues::WorkRows;
+use super::opcodes::{self as n, CommandRole};
 use super::registers::{RegisterError, Registers, missing};
-use super::requests;
 use super::session_contents::Rows;
 use super::user::authenticated;
 use super::views::HolderRow;
-use super::work::WorkRows;
-use super::{ANSWER_BYTES_MAX, Param, StreamError, lex, put_execute, put_fixed};
+use super::{ANSWER_BYTES_MAX, Param, StreamError, events, lex, put_execute, put_fixed, requests};
+use crate::base::ids::{ChangeId, ClusterId, NodeId, RequestId, SessionId, Slot, TraceId};
+use crate::base::time::ClusterTime;
+use crate::base::token::{ApiKey, PrivateKey};
 use crate::config::ConfigVersion;
-use crate::ids::{ChangeId, ClusterId, NodeId, RequestId, SessionId, Slot, TraceId};
-use crate::machine::answer::{Answer, Blocker};
-use crate::machine::command::Client;
-use crate::machine::parts::Parts;
 use crate::node::input::{Ask, Query, Timing, Token};
+use crate::protocol::answer::{Answer, Blocker};
+use crate::protocol::command::Client;
+use crate::protocol::lock_set::Parts;
 use crate::query::{
     EventPage, ItemView, LimitView, LockView, Page, PlaceView, QueueView, RowPage, SessionContents,
     Transition, Verdict, WaiterView,
 };
-use crate::time::ClusterTime;
-use crate::token::{ApiKey, PrivateKey};
 use crate::wire::codes::{self, Outcome};
 use alloc::boxed::Box;
 use alloc::string::String;

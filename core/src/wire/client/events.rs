@@ -1,11 +1,10 @@
 //! Encodes and decodes events of locks: the question, and a row for each event.
 
 use super::fields::{Field, Fields, put_rows};
-use super::numbers as n;
 use super::registers::{RegisterError, Registers, bad_value};
-use super::{put_fixed, put_flag, put_int};
-use crate::ids::{Fence, Slot, TicketId};
-use crate::limits::HISTORY_PAGE_MAX;
+use super::{opcodes as n, put_fixed, put_flag, put_int};
+use crate::base::ids::{Fence, Slot, TicketId};
+use crate::base::limits::HISTORY_PAGE_MAX;
 use crate::node::input::{Watch, Watched};
 use crate::query::{Claim, EventId, EventPage, EventQuery, Scope, Selector, Transition, What};
 use bytes::{Buf, BufMut, BytesMut};

@@ -14,21 +14,20 @@
 //! | `field:(REGISTER)` | was set before, by `requests::put` |
 //! | `REGISTER` | is 1, by which the client confirms what it asks for |
 
-use super::numbers as n;
 use super::registers::{RegisterError, Registers, bad_value, missing};
-use super::{cut, put_execute, put_fixed, put_int, put_text};
-use crate::ids::{
+use super::{cut, opcodes as n, put_execute, put_fixed, put_int, put_text};
+use crate::base::ids::{
     ClusterId, Fence, ItemId, NodeId, RequestSeq, SessionId, Slot, TicketId, Version, ZoneId,
 };
-use crate::machine::answer::Taken;
-use crate::machine::command::{Cause, Life, Mode};
-use crate::machine::key::{Key, PATH_START};
-use crate::machine::parts::Parts;
-use crate::machine::tags::Tags;
+use crate::base::time::ClusterTime;
+use crate::base::token::{Bound, PublicKey, Signature, Token};
 use crate::node::input::Proof;
+use crate::protocol::answer::Taken;
+use crate::protocol::command::{Cause, Life, Mode};
+use crate::protocol::key::{Key, PATH_START};
+use crate::protocol::lock_set::Parts;
+use crate::protocol::tags::Tags;
 use crate::query::{Order, Selector};
-use crate::time::ClusterTime;
-use crate::token::{Bound, PublicKey, Signature, Token};
 use alloc::boxed::Box;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;

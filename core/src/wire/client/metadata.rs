@@ -2,11 +2,11 @@
 //! state.
 
 use super::fields::{Field, Fields};
-use super::numbers as n;
+use super::opcodes as n;
 use super::registers::{RegisterError, Registers, missing};
-use crate::ids::Fence;
-use crate::machine::command::Write;
+use crate::base::ids::Fence;
 use crate::node::input::{Ask, Proof};
+use crate::protocol::command::Write;
 use crate::query::CardView;
 use alloc::boxed::Box;
 use bytes::BufMut;

@@ -1,9 +1,9 @@
 //! The sessions that a connection may use.
 
 use super::SESSIONS_MAX;
-use crate::ids::SessionId;
-use crate::limits::TTL_MS_DEFAULT;
-use crate::time::HostTime;
+use crate::base::ids::SessionId;
+use crate::base::limits::TTL_MS_DEFAULT;
+use crate::base::time::HostTime;
 use alloc::collections::BTreeMap;
 use core::time::Duration;
 

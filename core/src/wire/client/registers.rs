@@ -2,13 +2,12 @@
 //! them.
 
 use super::fields::Field;
-use super::numbers as n;
-use super::{Command, Param};
-use crate::ids::RequestId;
-use crate::limits::{CLAIM_KEYS_MAX, KEY_BYTES_MAX};
-use crate::machine::command::Mode;
-use crate::machine::key::Key;
-use crate::machine::parts::{Part, Parts, PartsError};
+use super::{Command, Param, opcodes as n};
+use crate::base::ids::RequestId;
+use crate::base::limits::{CLAIM_KEYS_MAX, KEY_BYTES_MAX};
+use crate::protocol::command::Mode;
+use crate::protocol::key::Key;
+use crate::protocol::lock_set::{Part, Parts, PartsError};
 use crate::wire::codes::{self, Code};
 use alloc::vec::Vec;
 use bytes::{Bytes, BytesMut};

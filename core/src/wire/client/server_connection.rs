@@ -2,19 +2,18 @@
 
 use super::answers::{self, To};
 use super::fields::Field;
-use super::numbers::{self as n, CommandRole};
+use super::opcodes::{self as n, CommandRole};
 use super::proved_sessions::ProvedSessions;
 use super::registers::{self, RegisterError, Registers};
-use super::requests;
-use super::{Command, Param, REQUESTS_MAX, STREAMS_MAX, StreamError, lex};
+use super::{Command, Param, REQUESTS_MAX, STREAMS_MAX, StreamError, lex, requests};
+use crate::base::ids::SessionId;
+use crate::base::time::HostTime;
+use crate::base::token::PublicKey;
+use crate::collections::sequence_map::SequenceMap;
 use crate::config::{Config, KeyHash, Principal};
-use crate::ids::SessionId;
-use crate::machine::answer::{Answer, Refusal};
 use crate::node::input::{Ask, Request};
 use crate::node::output::{Failure, Reply};
-use crate::sequence_map::SequenceMap;
-use crate::time::HostTime;
-use crate::token::PublicKey;
+use crate::protocol::answer::{Answer, Refusal};
 use crate::wire::codes;
 use alloc::boxed::Box;
 use alloc::vec::Vec;

@@ -2,13 +2,12 @@
 
 use super::client_connection::ServerMessage;
 use super::fields::{Field, Fields};
-use super::numbers as n;
 use super::registers::{RegisterError, Registers};
-use super::{put_execute, put_flag};
-use crate::machine::answer::Grant;
-use crate::machine::parts::Parts;
+use super::{opcodes as n, put_execute, put_flag};
+use crate::base::token::Token;
+use crate::protocol::answer::Grant;
+use crate::protocol::lock_set::Parts;
 use crate::query::{SessionContents, WaiterView, WaitingView};
-use crate::token::Token;
 use alloc::vec::Vec;
 use bytes::BytesMut;
 

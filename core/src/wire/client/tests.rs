@@ -1,29 +1,30 @@
 //! The stream of commands, from both ends.
 
 use super::*;
+use crate::base::ids::{
+    ClusterId, Fence, NodeId, RequestId, RequestSeq, SessionId, TicketId, ZoneId,
+};
 use crate::config::{Config, Member, Principal};
-use crate::ids::{ClusterId, Fence, NodeId, RequestId, RequestSeq, SessionId, TicketId, ZoneId};
-use crate::machine::command::{Acquire, Client, Life, Mode};
-use crate::machine::key::Key;
-use crate::machine::parts::{Part, Parts};
-use crate::machine::tags::Tags;
 use crate::node::input::{Ask, Convert, Proof, Query, Request, Token, Verify};
-use alloc::format;
+use crate::protocol::command::{Acquire, Client, Life, Mode};
+use crate::protocol::key::Key;
+use crate::protocol::lock_set::{Part, Parts};
+use crate::protocol::tags::Tags;
 use alloc::string::String;
-use alloc::vec;
 use alloc::vec::Vec;
+use alloc::{format, vec};
 use bytes::{Bytes, BytesMut};
 use core::fmt::Write;
 
 mod answers;
-mod bound;
-mod bytes_of_strangers;
-mod laws;
-mod past;
+mod arbitrary_bytes;
+mod bound_tokens;
+mod events;
+mod limits_and_queues;
+mod registers;
 mod requests;
 mod users;
 mod views;
-mod work;
 
 fn config() -> Config {
     let member = |node: u64| Member {
@@ -72,13 +73,13 @@ const ID: RequestId = RequestId::new(9);
 /// unchanged.
 fn prove(server: &mut ServerConnection) {
     let mut out = BytesMut::new();
-    put_int(&mut out, numbers::STREAM_ID, 63);
+    put_int(&mut out, opcodes::STREAM_ID, 63);
     let ask = Ask::Resume {
         session: SESSION,
         secret: Token([3; 32]),
     };
     ClientConnection::default().ask(ID, &Client::None, &ask, &mut out);
-    put_int(&mut out, numbers::STREAM_ID, 0);
+    put_int(&mut out, opcodes::STREAM_ID, 0);
     let (asked, _) = read(server, &out);
     let resumed = crate::node::output::Reply::Resumed;
     assert!(server.reply(&config(), asked[0].number, &resumed, &mut out));

@@ -2,11 +2,10 @@
 
 use super::client_connection::{ClientConnection, ServerMessage};
 use super::fields::Field;
-use super::numbers as n;
 use super::registers::{RegisterError, Registers};
-use super::{cut, put_execute, put_fixed, put_text};
-use crate::ids::RequestId;
-use crate::token::ApiKey;
+use super::{cut, opcodes as n, put_execute, put_fixed, put_text};
+use crate::base::ids::RequestId;
+use crate::base::token::ApiKey;
 use bytes::BytesMut;
 
 impl ClientConnection {

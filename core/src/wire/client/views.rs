@@ -1,10 +1,9 @@
 //! Encodes the state of locks in answers.
 
 use super::fields::{Field, Fields, put_rows};
-use super::numbers as n;
 use super::registers::{RegisterError, Registers};
-use super::{put_execute, put_int};
-use crate::machine::answer::Blocker;
+use super::{opcodes as n, put_execute, put_int};
+use crate::protocol::answer::Blocker;
 use crate::query::{HolderView, LockView, PlaceView, Verdict, WaiterView};
 use bytes::BytesMut;
 

@@ -6,11 +6,11 @@
 //! link.
 
 use super::{FrameError, Header, VERSION, cluster_hash};
-use crate::bootstrap::{self, BootstrapMessage, BootstrapStage};
+use crate::base::ids::{Boot, ClusterId, Epoch, GroupId, Incarnation, NodeId};
+use crate::base::level::Level;
+use crate::base::limits::MEMBERS_MAX;
+use crate::config::bootstrap::{self, BootstrapMessage, BootstrapStage};
 use crate::config::{Config, ConfigRelation, ConfigVersion};
-use crate::ids::{Boot, ClusterId, Epoch, GroupId, Incarnation, NodeId};
-use crate::limits::MEMBERS_MAX;
-use crate::machine::level::Level;
 use alloc::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 

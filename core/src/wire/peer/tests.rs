@@ -2,23 +2,15 @@
 //! position.
 
 use super::*;
+use crate::base::ids::{Ballot, COUNTED_BELOW, ChangeId, NodeId, Round, Slot, SnapshotId, TraceId};
+use crate::base::limits::PROPOSALS_MAX;
+use crate::base::time::ClusterTime;
 use crate::config::ConfigVersion;
-use crate::entry::Start;
-use crate::entry::{Entry, EntryKind};
-use crate::ids::{Ballot, COUNTED_BELOW, ChangeId, NodeId, Round, Slot, SnapshotId, TraceId};
-use crate::limits::PROPOSALS_MAX;
-use crate::replica::fitness::Fitness;
-use crate::replica::fitness::Space;
-use crate::replica::message::Beat;
-use crate::replica::message::Digest;
-use crate::replica::message::Proposal;
-use crate::replica::message::Refused;
-use crate::replica::message::Report;
-use crate::replica::message::TimeHeard;
-use crate::time::ClusterTime;
-use alloc::format;
+use crate::entry::{Entry, EntryKind, Start};
+use crate::replica::fitness::{Fitness, Space};
+use crate::replica::message::{Beat, Digest, Proposal, Refused, Report, TimeHeard};
 use alloc::string::String;
-use alloc::vec;
+use alloc::{format, vec};
 use core::fmt::Write;
 use proptest::prelude::*;
 

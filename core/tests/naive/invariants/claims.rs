@@ -1,12 +1,12 @@
 //! What a claim gets: all of its locks, or one of them if any is enough.
 
 use super::{Checked, Ledger, Step, Waiting, hold};
-use tenure_core::ids::{TicketId, ZoneId};
+use tenure_core::base::ids::{TicketId, ZoneId};
 use tenure_core::machine::TicketView;
-use tenure_core::machine::answer::{Answer, Event, Grant};
-use tenure_core::machine::command::Acquire;
-use tenure_core::machine::key::Key;
-use tenure_core::machine::parts::{Part, Parts};
+use tenure_core::protocol::answer::{Answer, Event, Grant};
+use tenure_core::protocol::command::Acquire;
+use tenure_core::protocol::key::Key;
+use tenure_core::protocol::lock_set::{Part, Parts};
 
 impl Ledger {
     /// Checks a claim that is granted at once: it gets what it requested, and no lock with a taint

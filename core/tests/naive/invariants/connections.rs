@@ -2,9 +2,9 @@
 //! for its ttl.
 
 use super::{Alive, Checked, Ledger, Step, hold};
-use tenure_core::ids::SessionId;
-use tenure_core::machine::answer::Taken;
-use tenure_core::machine::command::{Command, CommandId, Operation};
+use tenure_core::base::ids::SessionId;
+use tenure_core::protocol::answer::Taken;
+use tenure_core::protocol::command::{Command, CommandId, Operation};
 
 const MS: u64 = 1_000_000;
 

@@ -2,11 +2,11 @@
 //! holder keeps it for longer than it was told.
 
 use super::{Checked, Held, Ledger, Step, Waiting, hold};
-use tenure_core::ids::{Fence, SessionId, ZoneId};
-use tenure_core::machine::answer::{Event, Loss, Taken};
-use tenure_core::machine::command::{Command, Force, Life, Operation};
-use tenure_core::machine::level::Level;
-use tenure_core::time::ClusterTime;
+use tenure_core::base::ids::{Fence, SessionId, ZoneId};
+use tenure_core::base::level::Level;
+use tenure_core::base::time::ClusterTime;
+use tenure_core::protocol::answer::{Event, Loss, Taken};
+use tenure_core::protocol::command::{Command, Force, Life, Operation};
 
 const MS: u64 = 1_000_000;
 

@@ -1,14 +1,14 @@
 //! Promises about the visible state: holders, waiting claims, and claims that must not be granted.
 
-use super::changed::{modes, without_capacity};
+use super::conversions::{modes, without_capacity};
 use super::{Checked, Ledger, Step, hold, ticket_of};
 use crate::model::compatible;
-use tenure_core::ids::{Fence, TicketId, ZoneId};
-use tenure_core::machine::answer::{Answer, Event};
-use tenure_core::machine::command::{Mode, Operation};
-use tenure_core::machine::key::Key;
-use tenure_core::machine::parts::{Part, Parts};
+use tenure_core::base::ids::{Fence, TicketId, ZoneId};
 use tenure_core::machine::{LockView, TicketView};
+use tenure_core::protocol::answer::{Answer, Event};
+use tenure_core::protocol::command::{Mode, Operation};
+use tenure_core::protocol::key::Key;
+use tenure_core::protocol::lock_set::{Part, Parts};
 
 impl Ledger {
     pub(super) fn views(&self, step: &Step<'_>) -> Checked {

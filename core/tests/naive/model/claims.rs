@@ -1,18 +1,18 @@
 //! Taking locks: what a claim finds, and what it gets.
 
-use super::callers::Callers;
-use super::choice::first_choice;
-use super::seen::Seen;
+use super::any_of::first_choice;
+use super::machine_choices::Seen;
+use super::waiter_presence::Callers;
 use super::{Grant, MS, Nanos, Session, Ticket, Zone, compatible, covers};
 use bytes::Bytes;
+use tenure_core::base::ids::{Fence, SessionId};
+use tenure_core::base::level::Level;
 use tenure_core::config::Access;
-use tenure_core::ids::{Fence, SessionId};
 use tenure_core::machine::Limits;
-use tenure_core::machine::answer::{self, Answer, Blocker, Refusal, Table};
-use tenure_core::machine::command::{Acquire, Client, Command, Life, Mode};
-use tenure_core::machine::key::Key;
-use tenure_core::machine::level::Level;
-use tenure_core::machine::parts::{Part, Parts};
+use tenure_core::protocol::answer::{self, Answer, Blocker, Refusal, Table};
+use tenure_core::protocol::command::{Acquire, Client, Command, Life, Mode};
+use tenure_core::protocol::key::Key;
+use tenure_core::protocol::lock_set::{Part, Parts};
 
 /// How a lock is used.
 #[derive(Clone, Copy, Eq, PartialEq)]

@@ -2,28 +2,28 @@
 //! answer.
 
 use super::claims::{Usage, one_of, session_of};
-use super::once::invalid;
-use super::seen::Seen;
+use super::dedup::invalid;
+use super::machine_choices::Seen;
 use super::{Grant, MS, Nanos, Session, Ticket, Zone};
-use crate::words::refusal_word;
+use crate::event_names::refusal_word;
 use bytes::Bytes;
-use tenure_core::config::Access;
-use tenure_core::ids::{Fence, RequestSeq, SessionId, TicketId};
-use tenure_core::limits::{
+use tenure_core::base::ids::{Fence, RequestSeq, SessionId, TicketId};
+use tenure_core::base::level::Level;
+use tenure_core::base::limits::{
     FIXED_MS_MAX, GRACE_MS_MIN, HOLDER_BYTES_MAX, IDENTIFIER_BYTES_MAX, KILLED_TOLD_MAX,
     LOCK_DELAY_MS_MAX, PERMITS_MAX, PRINCIPAL_BYTES_MAX, PRIORITY_MAX, REASON_BYTES_MAX,
     TTL_MS_MAX, TTL_MS_MIN, VALUE_BYTES_MAX, WAIT_MS_MAX,
 };
+use tenure_core::base::time::ClusterTime;
+use tenure_core::config::Access;
 use tenure_core::machine::Limits;
-use tenure_core::machine::answer::{self, Answer, Event, Loss, Refusal, Table};
-use tenure_core::machine::command::{
+use tenure_core::protocol::answer::{self, Answer, Event, Loss, Refusal, Table};
+use tenure_core::protocol::command::{
     Acquire, Cause, Client, Command, CommandId, Convert, Kill, Life, Mode, Operation, Validity,
     Write,
 };
-use tenure_core::machine::key::Key;
-use tenure_core::machine::level::Level;
-use tenure_core::machine::parts::{Part, Parts};
-use tenure_core::time::ClusterTime;
+use tenure_core::protocol::key::Key;
+use tenure_core::protocol::lock_set::{Part, Parts};
 
 impl Zone {
     pub(super) fn operate(
@@ -360,7 +360,7 @@ impl Zone {
     }
 }
 
-/// Whether a command is within the limits of docs/LOCKS.md and of `limits.rs`.
+/// Whether a command is within the limits of docs/LOCKS.md and of `base/limits.rs`.
 pub(super) fn is_within_bounds(command: &Command) -> bool {
     let numbered = match command.client {
         // The client has no answer to this request yet.

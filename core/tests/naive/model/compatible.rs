@@ -1,6 +1,6 @@
 //! The table of compatible modes from docs/LOCKS.md.
 
-use tenure_core::machine::command::Mode;
+use tenure_core::protocol::command::Mode;
 
 const MODES: [Mode; 6] = [
     Mode::Null,

@@ -1,9 +1,9 @@
 //! Sessions that end with their client's connections.
 
 use super::{MS, Nanos, Session, Zone};
-use tenure_core::ids::SessionId;
-use tenure_core::machine::answer::{Answer, Refusal};
-use tenure_core::machine::command::CommandId;
+use tenure_core::base::ids::SessionId;
+use tenure_core::protocol::answer::{Answer, Refusal};
+use tenure_core::protocol::command::CommandId;
 
 /// The last report of a server about a session's client.
 pub(super) struct Report {

@@ -1,16 +1,16 @@
 //! Conversion of a grant.
 
-use super::callers::Callers;
 use super::claims::{Usage, one_of, permits, session_of};
-use super::seen::Seen;
+use super::machine_choices::Seen;
+use super::waiter_presence::Callers;
 use super::{Grant, MS, Nanos, Ticket, Zone, covers, ids};
+use tenure_core::base::ids::Fence;
 use tenure_core::config::Access;
-use tenure_core::ids::Fence;
 use tenure_core::machine::Limits;
-use tenure_core::machine::answer::{self, Answer, Blocker, Event, Refusal};
-use tenure_core::machine::command::{Command, Convert, Mode};
-use tenure_core::machine::key::Key;
-use tenure_core::machine::parts::{Part, Parts};
+use tenure_core::protocol::answer::{self, Answer, Blocker, Event, Refusal};
+use tenure_core::protocol::command::{Command, Convert, Mode};
+use tenure_core::protocol::key::Key;
+use tenure_core::protocol::lock_set::{Part, Parts};
 
 impl Zone {
     pub(super) fn convert(

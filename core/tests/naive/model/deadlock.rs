@@ -5,12 +5,12 @@
 //! request while it waits (`book` ensures that), so it has at most one waiting claim.
 
 use super::{Ticket, Zone, compatible};
-use tenure_core::ids::{Fence, SessionId, TicketId};
+use tenure_core::base::ids::{Fence, SessionId, TicketId};
+use tenure_core::base::level::Level;
 use tenure_core::machine::Limits;
-use tenure_core::machine::answer::{Answer, Blocker, Refusal};
-use tenure_core::machine::command::Mode;
-use tenure_core::machine::key::Key;
-use tenure_core::machine::level::Level;
+use tenure_core::protocol::answer::{Answer, Blocker, Refusal};
+use tenure_core::protocol::command::Mode;
+use tenure_core::protocol::key::Key;
 
 /// A holder that releases its lock sooner or later, unless it waits for ever.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]

@@ -3,8 +3,8 @@
 use super::claims::few_of;
 use super::{MS, Nanos, Zone};
 use tenure_core::machine::Limits;
-use tenure_core::machine::answer::{Answer, Event, Loss, Refusal};
-use tenure_core::machine::command::Force;
+use tenure_core::protocol::answer::{Answer, Event, Loss, Refusal};
+use tenure_core::protocol::command::Force;
 
 impl Zone {
     /// Ends the named grant and no other: at once, unless the operator gives the holder time.

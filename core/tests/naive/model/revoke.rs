@@ -1,11 +1,11 @@
 //! Revocation of a grant: it gets an end that no renewal moves, and can't get more meanwhile.
 
 use super::{Grant, MS, Nanos, Zone, ids};
-use tenure_core::ids::Fence;
+use tenure_core::base::ids::Fence;
+use tenure_core::base::time::ClusterTime;
 use tenure_core::machine::Limits;
-use tenure_core::machine::answer::{Answer, Event, Refusal, Table, Taken};
-use tenure_core::machine::command::{Force, Life};
-use tenure_core::time::ClusterTime;
+use tenure_core::protocol::answer::{Answer, Event, Refusal, Table, Taken};
+use tenure_core::protocol::command::{Force, Life};
 
 impl Zone {
     /// Revokes a grant. The holder keeps it for the time that the operator gives, or longer if it

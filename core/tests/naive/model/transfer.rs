@@ -1,12 +1,12 @@
 //! Transfer of a lock to a waiting client that the holder chose.
 
 use super::claims::{one_of, permits};
-use super::seen::Seen;
+use super::machine_choices::Seen;
 use super::{Grant, Nanos, Ticket, Zone};
+use tenure_core::base::ids::TicketId;
 use tenure_core::config::Access;
-use tenure_core::ids::TicketId;
-use tenure_core::machine::answer::{Answer, Event, Refusal};
-use tenure_core::machine::parts::{Part, Parts};
+use tenure_core::protocol::answer::{Answer, Event, Refusal};
+use tenure_core::protocol::lock_set::{Part, Parts};
 
 impl Zone {
     /// Either the chosen client gets everything that it waits for in this step, or nothing changes.

@@ -2,10 +2,10 @@
 
 use super::{Grant, MS, Model, Nanos, Ticket, Zone};
 use crate::observe::{Known, Observation};
-use tenure_core::ids::TicketId;
-use tenure_core::machine::key::Key;
-use tenure_core::machine::parts::Parts;
+use tenure_core::base::ids::TicketId;
 use tenure_core::machine::{HolderView, LockView, TicketView, WaiterView};
+use tenure_core::protocol::key::Key;
+use tenure_core::protocol::lock_set::Parts;
 
 impl Model {
     /// The state that clients may see after this entry.

@@ -3,10 +3,10 @@
 
 use super::MS;
 use bytes::Bytes;
-use tenure_core::ids::{Fence, ItemId};
-use tenure_core::machine::answer::{Answer, Refusal, Table};
-use tenure_core::machine::command::Operation;
-use tenure_core::machine::key::Key;
+use tenure_core::base::ids::{Fence, ItemId};
+use tenure_core::protocol::answer::{Answer, Refusal, Table};
+use tenure_core::protocol::command::Operation;
+use tenure_core::protocol::key::Key;
 use tenure_core::query::{ItemFailure, ItemState, ItemView};
 
 /// How long a failed item is kept.

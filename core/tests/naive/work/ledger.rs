@@ -1,24 +1,24 @@
 //! Grants and waiting claims, as commands and events tell them. A command takes effect before the events
 //! that it causes, except that a new claim is judged after them.
 
-mod accounts;
 mod claims;
-mod serving;
-mod settled;
+mod grant_checks;
+mod item_accounting;
+mod state_checks;
 
 use super::items::Items;
-use super::rules::{Need, Rules};
+use super::limits::{Need, Rules};
 use super::{MS, Pace, ZONE};
 use crate::input::Input;
 use crate::invariants::{Checked, hold};
 use crate::run::{Met, same};
-use accounts::Accounts;
 use claims::{Claim, Worker};
-use tenure_core::ids::{Fence, ItemId, SessionId};
+use item_accounting::Accounts;
+use tenure_core::base::ids::{Fence, ItemId, SessionId};
 use tenure_core::machine::Machine;
-use tenure_core::machine::answer::{Answer, Event, Loss, Refusal};
-use tenure_core::machine::command::{Command, Operation};
-use tenure_core::machine::key::Key;
+use tenure_core::protocol::answer::{Answer, Event, Loss, Refusal};
+use tenure_core::protocol::command::{Command, Operation};
+use tenure_core::protocol::key::Key;
 use tenure_core::query::ItemView;
 
 /// What a claim is offered or granted.

@@ -3,34 +3,34 @@
 //! Everything goes through entries, as in a server: the figures include decoding, answers and the
 //! rolling digest. Memory is what the allocator gave out, without its own overhead.
 
-#[cfg(all(test, feature = "long-tests"))]
-mod bars;
-mod install;
+mod limits_and_queues;
 mod sizes;
-mod work;
+mod snapshot_install;
+#[cfg(all(test, feature = "long-tests"))]
+mod thresholds;
 
 use bytes::Bytes;
 use cap::Cap;
-use install::{Install, config, install};
 use rustix::time::{ClockId, clock_gettime};
+use snapshot_install::{Install, config, install};
 use std::alloc::System;
 use std::time::Duration;
-use tenure_core::entry::{Entry, EntryKind};
-use tenure_core::ids::{
+use tenure_core::base::ids::{
     Ballot, Boot, Fence, NodeId, RequestSeq, Seed, SessionId, SnapshotId, ZoneId,
 };
-use tenure_core::limits::SNAPSHOT_SLICE_RECORDS;
-use tenure_core::machine::answer::{Answer, Event};
-use tenure_core::machine::codec;
-use tenure_core::machine::command::{
-    Acquire, Client, Command, CommandId, Life, Mode, Operation, Validity,
-};
-use tenure_core::machine::key::Key;
-use tenure_core::machine::level::Level;
-use tenure_core::machine::parts::Parts;
+use tenure_core::base::level::Level;
+use tenure_core::base::limits::SNAPSHOT_SLICE_RECORDS;
+use tenure_core::base::time::ClusterTime;
+use tenure_core::entry::{Entry, EntryKind};
 use tenure_core::machine::snapshot::{Restore, Slice};
 use tenure_core::machine::{Form, Limits, Machine};
-use tenure_core::time::ClusterTime;
+use tenure_core::protocol::answer::{Answer, Event};
+use tenure_core::protocol::command::{
+    Acquire, Client, Command, CommandId, Life, Mode, Operation, Validity,
+};
+use tenure_core::protocol::key::Key;
+use tenure_core::protocol::lock_set::Parts;
+use tenure_core::protocol::log_codec;
 
 #[global_allocator]
 static ALLOCATOR: Cap<System> = Cap::new(System, usize::MAX);
@@ -60,7 +60,7 @@ impl Log {
             events: Vec::new(),
             commands: Vec::new(),
         };
-        let note = codec::encode_start(Fence::new(1 << 50), Level::LATEST);
+        let note = log_codec::encode_start(Fence::new(1 << 50), Level::LATEST);
         log.apply(&Entry::leader_start(Ballot::ZERO, log.stamp(), &note));
         log
     }
@@ -79,7 +79,7 @@ impl Log {
 
     fn push(&mut self, client: Client, operation: Operation) {
         self.seq += 1;
-        self.commands.push(codec::encode(&Command {
+        self.commands.push(log_codec::encode(&Command {
             validity: Validity::ALWAYS,
             zone: ZoneId::new(0),
             principal: Bytes::new(),
@@ -375,7 +375,7 @@ fn main() {
         return sizes::run();
     }
     if words == ["--work"] {
-        return work::run();
+        return limits_and_queues::run();
     }
     if words.iter().any(|word| word != "--json") {
         eprintln!("usage: cargo scale [--json | --sizes | --work]");

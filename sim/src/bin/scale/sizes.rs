@@ -3,9 +3,9 @@
 use super::{BATCH, CYCLES, LEASE, Log, acquire, granted, timed};
 use bytes::Bytes;
 use std::time::Duration;
-use tenure_core::ids::{RequestSeq, SessionId, TicketId, ZoneId};
-use tenure_core::machine::answer::{Answer, Event};
-use tenure_core::machine::command::{Acquire, Client, Life, Operation};
+use tenure_core::base::ids::{RequestSeq, SessionId, TicketId, ZoneId};
+use tenure_core::protocol::answer::{Answer, Event};
+use tenure_core::protocol::command::{Acquire, Client, Life, Operation};
 use tenure_core::query::{self, Listing};
 
 /// Locks per session.

@@ -2,10 +2,10 @@
 
 use super::Claim;
 use crate::check::items::is_channel_for;
-use crate::marks::{Mark, Marks};
-use tenure_core::machine::answer::Grant;
-use tenure_core::machine::command::{Acquire, Life, Mode, Operation};
-use tenure_core::machine::parts::{Part, Parts};
+use crate::run::coverage::{Mark, Marks};
+use tenure_core::protocol::answer::Grant;
+use tenure_core::protocol::command::{Acquire, Life, Mode, Operation};
+use tenure_core::protocol::lock_set::{Part, Parts};
 
 /// The claim reduced to what it got: a claim for any of several locks becomes a claim for one.
 pub(super) fn chosen(acquire: &Acquire, grant: &Grant) -> Acquire {

@@ -4,8 +4,8 @@ use super::super::Violations;
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use tenure_core::entry::{Entry, EntryKind};
-use tenure_core::machine::codec;
-use tenure_core::machine::command::{Client, Command, CommandId, Operation};
+use tenure_core::protocol::command::{Client, Command, CommandId, Operation};
+use tenure_core::protocol::log_codec;
 
 /// Whether the answer is remembered under the request's key (rule 15).
 pub(super) const fn is_remembered(command: &Command) -> bool {
@@ -23,7 +23,7 @@ pub(super) fn decode(entry: &Entry, errors: &mut Violations) -> BTreeMap<Command
         return commands;
     }
     for bytes in entry.commands() {
-        match codec::decode(&Bytes::copy_from_slice(bytes)) {
+        match log_codec::decode(&Bytes::copy_from_slice(bytes)) {
             Ok(command) => {
                 commands.insert(command.command_id, command);
             }

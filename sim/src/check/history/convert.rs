@@ -2,14 +2,14 @@
 //! grant that replaces the old one.
 
 use super::super::Violations;
-use super::super::belief::Beliefs;
-use super::entries::is_within;
+use super::super::lease_validity::Beliefs;
+use super::reentry::is_within;
 use super::{Case, Claim, History};
-use crate::marks::{Mark, Marks};
-use tenure_core::ids::{Fence, TicketId};
-use tenure_core::machine::answer::{Answer, Blocker, Grant};
-use tenure_core::machine::command::{Command, Convert, Mode, Operation};
-use tenure_core::machine::parts::{Part, Parts};
+use crate::run::coverage::{Mark, Marks};
+use tenure_core::base::ids::{Fence, TicketId};
+use tenure_core::protocol::answer::{Answer, Blocker, Grant};
+use tenure_core::protocol::command::{Command, Convert, Mode, Operation};
+use tenure_core::protocol::lock_set::{Part, Parts};
 
 impl History {
     /// A conversion was answered for the first time, and not refused.

@@ -3,13 +3,13 @@
 
 use super::super::Violations;
 use super::{Case, History};
-use crate::marks::{Mark, Marks};
+use crate::run::coverage::{Mark, Marks};
+use tenure_core::base::ids::ChangeId;
+use tenure_core::base::limits::DEDUPE_MAX;
 use tenure_core::config::{Access, Change, ChangeConflict};
-use tenure_core::ids::ChangeId;
-use tenure_core::limits::DEDUPE_MAX;
 use tenure_core::machine::Limits;
-use tenure_core::machine::answer::{Answer, Refusal, Table};
-use tenure_core::machine::command::{Acquire, Command, Configure, Convert, Operation};
+use tenure_core::protocol::answer::{Answer, Refusal, Table};
+use tenure_core::protocol::command::{Acquire, Command, Configure, Convert, Operation};
 
 impl History {
     pub(super) fn on_refused(

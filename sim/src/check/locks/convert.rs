@@ -1,10 +1,10 @@
 //! Conversions: to a weaker mode under the same fence, or to a stronger one under a new fence.
 
 use super::{Locks, Violations};
-use tenure_core::ids::{Fence, ZoneId};
-use tenure_core::machine::answer::Grant;
-use tenure_core::machine::parts::{Part, Parts};
-use tenure_core::time::ClusterTime;
+use tenure_core::base::ids::{Fence, ZoneId};
+use tenure_core::base::time::ClusterTime;
+use tenure_core::protocol::answer::Grant;
+use tenure_core::protocol::lock_set::{Part, Parts};
 
 /// These locks, with the mode of one replaced by that of `part`.
 pub fn converted(parts: &Parts, part: &Part) -> Parts {

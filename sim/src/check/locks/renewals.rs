@@ -1,9 +1,9 @@
 //! Renewals. The end of a lease moves earlier only by one that names the renewal before it.
 
 use super::{Locks, Violations, after_ms};
-use tenure_core::ids::Fence;
-use tenure_core::machine::command::{Command, Operation};
-use tenure_core::time::ClusterTime;
+use tenure_core::base::ids::Fence;
+use tenure_core::base::time::ClusterTime;
+use tenure_core::protocol::command::{Command, Operation};
 
 impl Locks {
     /// A grant got `ttl_ms` from now on: by a renewal, or because no client has heard of it.

@@ -1,8 +1,8 @@
 //! Sessions that ended, with their grants.
 
 use super::{Locks, Violations};
-use tenure_core::ids::{Fence, SessionId, ZoneId};
-use tenure_core::time::ClusterTime;
+use tenure_core::base::ids::{Fence, SessionId, ZoneId};
+use tenure_core::base::time::ClusterTime;
 
 impl Locks {
     /// A session ended without a request of its client.

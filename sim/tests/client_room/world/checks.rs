@@ -4,10 +4,10 @@ use super::super::user::{keys, queue};
 use super::{MS, World};
 use bytes::Bytes;
 use std::collections::BTreeSet;
+use tenure_core::base::ids::{Fence, ZoneId};
 use tenure_core::config::Reach;
-use tenure_core::ids::{Fence, ZoneId};
 use tenure_core::machine::Machine;
-use tenure_core::machine::key::Key;
+use tenure_core::protocol::key::Key;
 use tenure_core::query::{ItemQuery, Paging, inspect, items, verify};
 
 const ZONE: ZoneId = ZoneId::new(0);

@@ -1,9 +1,9 @@
 //! Failed items: their causes, and retrying or dropping many.
 
+use crate::commands::{Service, wait_until};
 use crate::limits::words;
 use crate::process_tree::helper_of;
-use crate::run::{Running, signal};
-use crate::verbs::{Service, wait_until};
+use crate::runner::{Running, signal};
 use serde_json::{Value, json};
 use std::fs;
 

@@ -1,9 +1,9 @@
 //! Every kind of claim in every view. `ls`, `show` and `history` use the native protocol, `queue` and
 //! `top` use HTTP.
 
+use crate::commands::{Service, token_of, wait_until};
 use crate::limits::words;
-use crate::run::Running;
-use crate::verbs::{Service, token_of, wait_until};
+use crate::runner::Running;
 
 /// For each kind: its name, the flags of its claims, the lock in whose queue they wait, and what
 /// `queue` names as the blocker.

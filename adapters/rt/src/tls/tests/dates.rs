@@ -3,7 +3,7 @@
 use super::authority;
 use crate::clock;
 use crate::tls::OwnCertificate;
-use crate::tls::trust::{Believed, Clients, ServerVerifier};
+use crate::tls::verifier::{Believed, Clients, ServerVerifier};
 use rustls::client::danger::ServerCertVerifier as _;
 use rustls::pki_types::{ServerName, UnixTime};
 use rustls::server::danger::ClientCertVerifier as _;

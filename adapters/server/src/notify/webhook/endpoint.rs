@@ -1,12 +1,12 @@
 //! The receiver of the webhook: how to connect to it, and the token that it gets.
 
-use crate::key::text_in;
 use crate::settings::Webhook;
+use crate::token_key::text_in;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{env, fs, io};
-use tenure_core::values::bare;
-use tenure_http::ask::{Ask, post_json};
+use tenure_core::base::values::bare;
+use tenure_http::client::{Ask, post_json};
 use tenure_rt::clock;
 use tenure_rt::net::{Dialer, OnLoopback};
 use tenure_rt::tls::{Connector, OutsideError, is_foreign};

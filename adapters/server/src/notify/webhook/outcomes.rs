@@ -3,7 +3,7 @@
 use prometheus::{IntCounterVec, Opts};
 use std::sync::LazyLock;
 use std::time::Duration;
-use tenure_core::time::HostTime;
+use tenure_core::base::time::HostTime;
 use tenure_host::metrics::VALID;
 use tenure_rt::clock;
 

@@ -1,6 +1,6 @@
 use super::HelloRefusalLog;
+use tenure_core::base::ids::{ClusterId, NodeId};
 use tenure_core::config::{Config, Member};
-use tenure_core::ids::{ClusterId, NodeId};
 use tenure_core::wire::peer::HelloRefusal;
 use tenure_host::HostError;
 

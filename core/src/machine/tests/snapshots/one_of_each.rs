@@ -1,8 +1,8 @@
 //! A machine with records of every kind, for tests of snapshots.
 
 use super::*;
-use crate::machine::command::Write;
-use crate::machine::key::Value;
+use crate::protocol::command::Write;
+use crate::protocol::key::Value;
 
 /// A machine with a record of every kind, in every state that a record can have between entries.
 pub(super) fn one_of_each() -> Machine {

@@ -1,7 +1,7 @@
 //! What an item keeps of its last failed attempt.
 
 use super::*;
-use crate::machine::history::What;
+use crate::machine::view::history::What;
 use crate::machine::work_queue::ItemFailure;
 
 fn failure_of(world: &World, id: ItemId) -> Option<ItemFailure> {

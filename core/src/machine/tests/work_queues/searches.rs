@@ -2,7 +2,7 @@
 
 use super::workers::job;
 use super::*;
-use crate::limits::DEADLOCK_SEARCHES_MAX;
+use crate::base::limits::DEADLOCK_SEARCHES_MAX;
 
 /// A queue in which a search passes as many stopped channels as an entry may, and two workers.
 fn world() -> (World, [TicketId; 2]) {

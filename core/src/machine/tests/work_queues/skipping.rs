@@ -2,16 +2,17 @@
 
 use super::workers::job;
 use super::*;
-use crate::limits::{CLAIM_LIMITS_MAX, SEARCH_STEPS_MAX, SELECTORS_MAX, WORKER_KINDS_KEPT};
+use crate::base::limits::{CLAIM_LIMITS_MAX, SEARCH_STEPS_MAX, SELECTORS_MAX, WORKER_KINDS_KEPT};
 use crate::machine::store::RELIST_VISITS;
+use crate::protocol::log_codec;
 use core::ops::Range;
 use core::task::Poll;
 
 mod budgets;
-mod late;
-mod mixed;
 mod progress;
+mod random_commands;
 mod reviews;
+mod wait_timeouts;
 
 const OUTDATED: Answer = Answer::Refused(Refusal::Outdated);
 /// The most visits to records in an entry that searches.
@@ -350,7 +351,7 @@ fn a_channel_with_too_many_limits_returns_when_one_is_removed() {
 /// The outcome of a dry run that must take several short slices.
 fn explained(world: &mut World, operation: &Operation) -> DryRun {
     let command = world.encode(Validity::ALWAYS, Client::None, operation.clone());
-    let (command, machine) = (codec::decode(&command).unwrap(), &world.machine);
+    let (command, machine) = (log_codec::decode(&command).unwrap(), &world.machine);
     let (mut scan, mut slices) = (None, 0);
     loop {
         let slice = || machine.resume_dry_run(&command, &mut scan, &mut ReadBudget::new(4096));

@@ -1,10 +1,10 @@
 //! A server that cannot serve ends its open requests, and their clients go on at another one.
 
 use super::*;
-use crate::limits::{CUT_OFF_NOTICE, DISMISSALS_MAX};
-use crate::machine::key::path_prefix;
-use crate::node::earlier::OPEN_MAX;
+use crate::base::limits::{CUT_OFF_NOTICE, DISMISSALS_MAX};
 use crate::node::input::{Watch, Watched};
+use crate::node::pending::restart_cleanup::OPEN_MAX;
+use crate::protocol::key::path_prefix;
 use crate::query::{ChannelOrder, EventQuery, Scope};
 
 const HOUR_MS: u64 = 3_600_000;

@@ -2,7 +2,7 @@
 
 use super::super::rights::samples;
 use super::*;
-use crate::limits::DEDUPE_MS;
+use crate::base::limits::DEDUPE_MS;
 
 fn timed(world: &mut World, node: u64, (client, ask): (Client, Ask), timing: Timing) -> Tag {
     let (tag, mut input) = world.request(client, ask);

@@ -1,11 +1,11 @@
 //! Servers that cannot reach the leader, or each other, while users ask them for locks.
 
-use super::guesses::{ask_in, session_with};
-use super::waiting::{LOCK, is_free, only_another_key, rule};
+use super::guessed_ids::{ask_in, session_with};
+use super::recheck::{LOCK, is_free, only_another_key, rule};
 use super::*;
+use crate::base::ids::RequestId;
+use crate::base::limits::CONFIG_HISTORY_MAX;
 use crate::config::Policy;
-use crate::ids::RequestId;
-use crate::limits::CONFIG_HISTORY_MAX;
 
 /// Three servers, and the user `ci`, who may lock `deploy/*`. Returns a server besides the first one
 /// that does not lead.

@@ -1,8 +1,8 @@
 //! Limits of users, and services that act on behalf of theirs.
 
-use super::guesses::session_with;
+use super::guessed_ids::session_with;
 use super::*;
-use crate::ids::{RequestId, RequestSeq};
+use crate::base::ids::{RequestId, RequestSeq};
 use alloc::string::ToString;
 use core::num::NonZeroU32;
 

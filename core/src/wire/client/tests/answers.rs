@@ -1,14 +1,14 @@
 //! What the node replies reaches the client.
 
-use super::past::past;
+use super::events::past;
 use super::requests::tags;
 use super::views::*;
 use super::*;
-use crate::ids::{Slot, Version};
-use crate::machine::answer::{Answer, Grant, Refusal, Table};
+use crate::base::ids::{Slot, Version};
+use crate::base::time::ClusterTime;
 use crate::node::output::{Failure, Reply};
+use crate::protocol::answer::{Answer, Grant, Refusal, Table};
 use crate::query::{DryRun, EventPage, Page, SessionContents, Verdict};
-use crate::time::ClusterTime;
 use crate::wire::codes;
 use proptest::prelude::*;
 
@@ -410,11 +410,11 @@ fn a_waiting_claim_is_answered_twice_under_one_id() {
 #[test]
 fn an_answer_of_a_later_version_is_stepped_over() {
     let mut bytes = BytesMut::new();
-    put_int(&mut bytes, numbers::STREAM_ID, 0);
-    put_fixed(&mut bytes, numbers::REQUEST_ID, &[1; 16]);
+    put_int(&mut bytes, opcodes::STREAM_ID, 0);
+    put_fixed(&mut bytes, opcodes::REQUEST_ID, &[1; 16]);
     put_int(&mut bytes, 0x3fff, 7);
     put_execute(&mut bytes, 0x7fff);
-    put_execute(&mut bytes, numbers::PONG);
+    put_execute(&mut bytes, opcodes::PONG);
     let mut caller = ClientConnection::default();
     let heard = caller.read(&mut bytes).unwrap().unwrap();
     assert_eq!(
@@ -429,12 +429,12 @@ fn an_answer_of_a_later_version_is_stepped_over() {
 #[test]
 fn an_answer_that_lacks_something_is_an_error_that_names_it() {
     let mut bytes = BytesMut::new();
-    put_execute(&mut bytes, numbers::UNLOCK);
+    put_execute(&mut bytes, opcodes::UNLOCK);
     let error = ClientConnection::default().read(&mut bytes).unwrap_err();
     let expected = AnswerError::Answer {
         id: RequestId::default(),
-        answer: numbers::UNLOCK,
-        number: numbers::FENCE,
+        answer: opcodes::UNLOCK,
+        number: opcodes::FENCE,
         what: "a register was not set",
     };
     assert_eq!(error, expected);
@@ -446,7 +446,7 @@ fn an_answer_without_end_is_given_up() {
     let mut read = Ok(None);
     let mut bytes = BytesMut::new();
     for _ in 0..=(ANSWER_BYTES_MAX >> 14) {
-        put_text(&mut bytes, numbers::KEY_VALUES, &vec![0; 16 << 10]);
+        put_text(&mut bytes, opcodes::KEY_VALUES, &vec![0; 16 << 10]);
         read = caller.read(&mut bytes);
         if read.is_err() {
             break;

@@ -1,14 +1,14 @@
 //! What a client asks reaches the node.
 
 use super::*;
-use crate::ids::{Slot, TraceId, Version};
-use crate::limits::PAGE_MAX;
-use crate::machine::command::{Cause, Force, Kill, Write};
-use crate::machine::key::Value;
-use crate::machine::tags::Tags;
+use crate::base::ids::{Slot, TraceId, Version};
+use crate::base::limits::PAGE_MAX;
+use crate::base::token::{Act, PrivateKey};
 use crate::node::input::{Timing, Watch, Watched};
+use crate::protocol::command::{Cause, Force, Kill, Write};
+use crate::protocol::key::Value;
+use crate::protocol::tags::Tags;
 use crate::query::{EventId, EventQuery, Listing, Order, Scope, Selector};
-use crate::token::{Act, PrivateKey};
 use crate::wire::codes;
 use proptest::prelude::*;
 use proptest::strategy::Union;
@@ -265,7 +265,7 @@ fn what_is_not_said_has_a_default() {
         panic!("a claim was made");
     };
     assert_eq!(acquire.life, Life::Lease { ttl_ms: 5_000 });
-    assert_eq!(acquire.wait_ms, crate::limits::WAIT_MS_MAX);
+    assert_eq!(acquire.wait_ms, crate::base::limits::WAIT_MS_MAX);
 }
 
 /// A client that takes a lock from its holder must confirm that it knows the consequences.

@@ -1,10 +1,10 @@
 //! A connection that sends requests as a user.
 
 use super::*;
+use crate::base::ids::Slot;
+use crate::base::token::ApiKey;
 use crate::config::{KeyHash, Unauthenticated, Verb};
-use crate::ids::Slot;
 use crate::node::output::{DeniedTarget, Failure, Forbidden, NotReady, Reply};
-use crate::token::ApiKey;
 use crate::wire::codes;
 use core::time::Duration;
 use std::boxed::Box;
@@ -73,7 +73,7 @@ pub(super) fn answers() -> Vec<(&'static str, Bytes)> {
 #[test]
 fn what_follows_an_unreadable_api_key_is_asked_with_an_unknown_one() {
     let (mut server, mut without_key) = (server(), BytesMut::new());
-    put_execute(&mut without_key, numbers::AUTHENTICATE);
+    put_execute(&mut without_key, opcodes::AUTHENTICATE);
     assert!(read(&mut server, &without_key).0.is_empty());
     let mut next = BytesMut::new();
     ClientConnection::default().ask(ID, &Client::None, &Ask::Servers, &mut next);
@@ -157,7 +157,7 @@ fn only_an_answer_about_the_api_key_makes_a_client_known() {
 #[test]
 fn a_key_is_missed() {
     let mut said = BytesMut::new();
-    put_execute(&mut said, numbers::AUTHENTICATE);
+    put_execute(&mut said, opcodes::AUTHENTICATE);
     let (asked, mut out) = read(&mut server(), &said);
     assert!(asked.is_empty());
     match &messages(&mut out)[0].message {
@@ -211,7 +211,7 @@ fn a_caller_says_on_whose_behalf_it_asks() {
     for _ in 0..2 {
         caller.ask(ID, &Client::None, &Ask::Servers, &mut said);
     }
-    put_text(&mut said, numbers::ON_BEHALF_OF, b"");
+    put_text(&mut said, opcodes::ON_BEHALF_OF, b"");
     caller.ask(ID, &Client::None, &Ask::Servers, &mut said);
     let (asked, _) = read(&mut server(), &said);
     let others: Vec<_> = asked

@@ -2,10 +2,9 @@
 
 use super::requests::tags;
 use super::*;
-use crate::ids::Version;
-use crate::machine::answer::Grant;
-use crate::machine::answer::{Blocker, Taken};
-use crate::machine::key::Value;
+use crate::base::ids::Version;
+use crate::protocol::answer::{Blocker, Grant, Taken};
+use crate::protocol::key::Value;
 use crate::query::{
     CardView, HolderView, LockView, PlaceView, SessionContents, Verdict, WaiterView, WaitingView,
 };

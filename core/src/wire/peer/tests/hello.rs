@@ -1,11 +1,11 @@
 //! Which servers are admitted.
 
 use super::super::*;
-use crate::bootstrap::{Bootstrap, BootstrapMessage, BootstrapStage, Founders};
+use crate::base::ids::{ChangeId, Slot};
+use crate::base::level::Level;
+use crate::base::time::ClusterTime;
+use crate::config::bootstrap::{Bootstrap, BootstrapMessage, BootstrapStage, Founders};
 use crate::config::{Change, Config, ConfigVersion, Member, Role};
-use crate::ids::{ChangeId, Slot};
-use crate::machine::level::Level;
-use crate::time::ClusterTime;
 use alloc::vec;
 
 fn config(cluster: u8, me: u64, nodes: &[u64]) -> Config {

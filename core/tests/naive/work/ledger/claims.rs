@@ -2,11 +2,11 @@
 
 use super::{Ledger, Share};
 use crate::work::MS;
-use crate::work::book::SELECTED;
-use crate::work::rules::{Need, Pairs, Resource};
-use tenure_core::ids::TicketId;
-use tenure_core::machine::command::{Acquire, Mode};
-use tenure_core::machine::key::{Key, Value};
+use crate::work::clients::SELECTED;
+use crate::work::limits::{Need, Pairs, Resource};
+use tenure_core::base::ids::TicketId;
+use tenure_core::protocol::command::{Acquire, Mode};
+use tenure_core::protocol::key::{Key, Value};
 use tenure_core::query::{ChannelOrder, ItemView, Selector};
 
 /// A level of priority counts like an arrival this much earlier.

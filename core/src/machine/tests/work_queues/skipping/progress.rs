@@ -1,8 +1,8 @@
 //! Waiting workers are woken, and searches end, whatever happens to the groups of channels.
 
 use super::*;
-use crate::limits::ENTRY_COST_MAX;
-use crate::machine::level::Notice;
+use crate::base::limits::ENTRY_COST_MAX;
+use crate::protocol::log_codec::{self, Notice};
 
 #[test]
 fn a_worker_that_waited_before_the_rise_of_the_level_gets_the_next_permit() {
@@ -14,7 +14,7 @@ fn a_worker_that_waited_before_the_rise_of_the_level_gets_the_next_permit() {
     let level = Level::SENDER_TIME.get();
     world.entry(
         EntryKind::Batch,
-        &[codec::encode_notice(Notice::Rise { level })],
+        &[log_codec::encode_notice(Notice::Rise { level })],
     );
     assert_eq!(offers(&world.run(&give_back(&holder))), [worker]);
 }

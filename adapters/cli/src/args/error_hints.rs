@@ -1,0 +1,169 @@
+//! Hints for arguments that are refused.
+
+use crate::output::print::text;
+use clap::Error;
+use clap::error::{ContextKind, ContextValue, ErrorKind};
+use std::ffi::OsString;
+use tenure_core::base::values::may_be_secret;
+
+/// Commands that users know from other programs: the command before them, if any, their names, and
+/// what to use instead.
+const TIPS: [(&str, &str, &str); 20] = [
+    ("", "unlock rm remove del delete", UNLOCK),
+    (
+        "",
+        "get describe inspect",
+        "`tenure show NAME` shows a lock, and `tenure ls` lists the locks",
+    ),
+    ("", "locks ps", "`tenure ls` lists the locks"),
+    (
+        "",
+        "put set label taint",
+        "`tenure write` writes a value, labels or taints on a lock",
+    ),
+    (
+        "",
+        "run exec",
+        "`tenure lock NAME -- CMD` runs a command under a lock",
+    ),
+    (
+        "",
+        "elect",
+        "`tenure lock NAME --value TEXT -- CMD` runs a leader, and `tenure observe NAME` follows it",
+    ),
+    (
+        "",
+        "status health info endpoint",
+        "`tenure doctor` checks the servers, and `tenure show NAME` shows the holders of a lock",
+    ),
+    (
+        "",
+        "events log logs",
+        "`tenure history` shows past events, and `tenure watch` new ones",
+    ),
+    (
+        "",
+        "session lease leases",
+        "`tenure sessions` lists the sessions, and `tenure ls` the locks",
+    ),
+    (
+        "",
+        "item queues",
+        "`tenure items` lists the work queues, and `tenure items QUEUE` their items",
+    ),
+    (
+        "",
+        "role auth",
+        "`tenure user allow` gives a permission, and `tenure whoami` shows yours",
+    ),
+    ("", "backup", "`tenure snapshot save FILE` saves a backup"),
+    ("", "restore", RESTORE),
+    ("", "version", "`tenure --version` prints the version"),
+    ("snapshot", "restore", RESTORE),
+    (
+        "snapshot",
+        "ls list rm remove delete",
+        "backups are ordinary files; `tenure snapshot status FILE` checks one",
+    ),
+    (
+        "config",
+        "ls list get view",
+        "`tenure config show` prints the configuration",
+    ),
+    (
+        "member",
+        "update",
+        "`tenure member set` changes the addresses of a server",
+    ),
+    (
+        "user",
+        "grant grant-role revoke revoke-role",
+        "`tenure user allow` gives a permission, and `tenure user disallow` removes it",
+    ),
+    ("user", "passwd", "`tenure user key` creates a new API key"),
+];
+
+const UNLOCK: &str = "`tenure release` releases your own lock; `tenure revoke` and `tenure force-unlock` take one from its holder";
+const RESTORE: &str = "a new server starts from a backup: see `--restore` in `tenure serve --help`";
+
+/// The texts of all tips.
+#[cfg(test)]
+pub(crate) fn tips() -> impl Iterator<Item = String> {
+    TIPS.into_iter().map(|(.., tip)| tip.to_owned())
+}
+
+/// Adds a hint to the error for the arguments `typed`, if there is one.
+pub(crate) fn hinted(mut error: Error, typed: &[OsString]) -> Error {
+    hide_secrets(&mut error);
+    if let Some(hint) = hint(&error, typed) {
+        error.remove(ContextKind::SuggestedSubcommand);
+        let hint = ContextValue::StyledStrs(vec![hint.into()]);
+        error.insert(ContextKind::Suggested, hint);
+    }
+    error
+}
+
+/// Warns of `tenure sessions ls` and the like. These commands list by themselves, and take the verb
+/// for a name.
+pub(crate) fn warn_of_verb_as_name(typed: &[OsString]) {
+    if let [command, verb, ..] = typed
+        && ["sessions", "queue", "items"]
+            .iter()
+            .any(|it| command == it)
+        && (verb == "ls" || verb == "list")
+    {
+        let (command, verb) = (command.display(), verb.display());
+        eprintln!("tenure: `{verb}` is read as a name here; `tenure {command}` lists all");
+    }
+}
+
+/// Hides secrets in the error. It repeats the refused argument and may end up in a log, so it must
+/// not contain a token. Invisible characters in the argument are escaped.
+fn hide_secrets(error: &mut Error) {
+    let is_of_token = matches!(error.get(ContextKind::InvalidArg),
+        Some(ContextValue::String(arg)) if arg.starts_with("--token "));
+    for kind in [
+        ContextKind::InvalidValue,
+        ContextKind::InvalidArg,
+        ContextKind::InvalidSubcommand,
+    ] {
+        let Some(ContextValue::String(word)) = error.get(kind) else {
+            continue;
+        };
+        let is_secret = may_be_secret(word) || (is_of_token && kind == ContextKind::InvalidValue);
+        let shown = text(if is_secret { "…" } else { word });
+        error.insert(kind, ContextValue::String(shown));
+    }
+}
+
+fn hint(error: &Error, typed: &[OsString]) -> Option<&'static str> {
+    let first = typed.first()?.to_str()?;
+    match (error.kind(), error.get(ContextKind::InvalidSubcommand)) {
+        (ErrorKind::InvalidSubcommand, Some(ContextValue::String(verb))) => {
+            let before = if first == verb || first == "help" {
+                ""
+            } else {
+                first
+            };
+            let mut tips = TIPS.into_iter().filter(|(command, ..)| *command == before);
+            let tip = tips.find(|(_, names, _)| names.split(' ').any(|name| name == verb));
+            tip.map(|(.., tip)| tip)
+        }
+        (ErrorKind::MissingRequiredArgument, _) => {
+            let missing = error.get(ContextKind::InvalidArg)?.to_string();
+            let hint = match (first, typed.get(1).and_then(|word| word.to_str())) {
+                ("work", _) => "put `--` before the command: tenure work deploys -- ./apply.sh",
+                (_, Some("ls" | "list")) => "`tenure ls` lists the locks",
+                (_, Some("rm" | "remove")) => UNLOCK,
+                _ => "put `--` before the command: tenure lock deploy -- ./deploy.sh",
+            };
+            missing.contains("<CMD>").then_some(hint)
+        }
+        (ErrorKind::UnknownArgument, _) => {
+            let unknown = error.get(ContextKind::InvalidArg)?.to_string();
+            let is_pair = unknown.contains('=') && !unknown.starts_with('-');
+            is_pair.then_some("separate pairs by commas, without spaces: repo=web,user=ann")
+        }
+        _ => None,
+    }
+}

@@ -1,0 +1,78 @@
+//! The default name of a holder: user, host, process and program. It leaves out the program's
+//! arguments, which may contain secrets.
+
+use rustix::process::{Pid, getppid, getuid};
+use std::convert::Infallible;
+use std::ffi::OsStr;
+use std::path::Path;
+use tenure_core::base::limits::HOLDER_BYTES_MAX;
+
+/// The holder's name for a process that runs `program`.
+pub(crate) fn of(pid: Pid, program: &OsStr) -> String {
+    let program = Path::new(program).file_name().unwrap_or(program);
+    let (user, host) = (user(), rustix::system::uname());
+    let (host, program) = (host.nodename().to_string_lossy(), program.to_string_lossy());
+    let holder = format!("{user}@{host} pid {pid} {program}");
+    let holder = holder.trim_end();
+    holder[..holder.floor_char_boundary(HOLDER_BYTES_MAX)].to_owned()
+}
+
+/// Parses a holder's name. One that is too long loses its middle, since the end of a URL or a path
+/// often tells holders apart.
+pub(crate) fn parse(name: &str) -> Result<String, Infallible> {
+    const GAP: &str = "…";
+    if name.len() <= HOLDER_BYTES_MAX {
+        return Ok(name.to_owned());
+    }
+    let half = (HOLDER_BYTES_MAX - GAP.len()) / 2;
+    let start = &name[..name.floor_char_boundary(half)];
+    let end = &name[name.ceil_char_boundary(name.len() - half)..];
+    Ok(format!("{start}{GAP}{end}"))
+}
+
+/// The holder's name for the parent of this process, which still runs after this one has ended.
+pub(crate) fn parent() -> String {
+    let pid = getppid().unwrap_or_else(rustix::process::getpid);
+    let program = std::fs::read_to_string(format!("/proc/{pid}/comm")).unwrap_or_default();
+    of(pid, OsStr::new(program.trim_end()))
+}
+
+/// The name of the user from `/etc/passwd`, or else the user's number. `$USER` could have any
+/// value.
+fn user() -> String {
+    let uid = getuid().to_string();
+    let users = std::fs::read_to_string("/etc/passwd").unwrap_or_default();
+    name_of(&uid, &users).unwrap_or_else(|| format!("uid {uid}"))
+}
+
+/// Finds a name in lines of the form `name:password:uid:…`.
+fn name_of(uid: &str, users: &str) -> Option<String> {
+    users.lines().find_map(|line| {
+        let mut fields = line.split(':');
+        let name = fields.next()?;
+        (fields.nth(1)? == uid).then(|| name.to_owned())
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{name_of, of};
+    use rustix::process::getpid;
+    use std::ffi::OsStr;
+    use tenure_core::base::limits::HOLDER_BYTES_MAX;
+
+    #[test]
+    fn a_holder_is_called_by_its_user_and_program() {
+        let users = "root:x:0:0:root:/root:/bin/bash\nolga:x:1000:1000::/home/olga:/bin/sh\n";
+        assert_eq!(name_of("1000", users).as_deref(), Some("olga"));
+        assert_eq!(name_of("100", users), None);
+        let pid = getpid();
+        let holder = of(pid, OsStr::new("/usr/bin/pg_dump"));
+        assert!(holder.ends_with(&format!(" pid {pid} pg_dump")), "{holder}");
+        let long = of(pid, OsStr::new(&"ä".repeat(200)));
+        assert!(
+            long.len() <= HOLDER_BYTES_MAX && long.ends_with('ä'),
+            "{long}"
+        );
+    }
+}

@@ -1,0 +1,278 @@
+//! Parsers for single arguments.
+
+use super::Ttl;
+use crate::output::print::millis;
+use clap::builder::{PathBufValueParser, TypedValueParser};
+use ed25519_dalek::SigningKey;
+use ed25519_dalek::pkcs8::DecodePrivateKey as _;
+use std::convert::Infallible;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use tenure_client::{Key, Mode, Part, SessionId};
+use tenure_core::base::limits::{
+    GRACE_MS_MIN, PERMITS_MAX, TTL_MS_MAX, TTL_MS_MIN, VALUE_BYTES_MAX, WAIT_MS_MAX,
+};
+use tenure_core::base::token::{PrivateKey, TokenText};
+use tenure_core::base::values::{self, Address, Span, bare, is_longest_wait, is_unbounded};
+use tenure_core::protocol::key::Doubt;
+use tenure_server::settings::path_in;
+
+const HOUR_MS: u64 = 3_600_000;
+
+/// Parses `30s`, `250ms`, `5m` or `2h`. Other programs read a number without a unit as seconds.
+/// Here a small number without a unit is refused, and a large one means milliseconds.
+pub(crate) fn duration(text: &str) -> Result<Duration, String> {
+    let span = Span::parse(text).map_err(|error| error.to_string())?;
+    let ms = span.ms();
+    if span.may_be_seconds() {
+        let number = bare(text);
+        return Err(format!(
+            "the unit is missing: write {number}s, or {number}ms"
+        ));
+    }
+    if !span.has_unit() {
+        eprintln!("tenure: {ms} has no unit: it means {ms}ms");
+    }
+    Ok(Duration::from_millis(ms))
+}
+
+pub(crate) fn ttl(text: &str) -> Result<Ttl, String> {
+    if is_unbounded(text) {
+        return Ok(Ttl::None);
+    }
+    let (ttl, hours) = (duration(text)?, TTL_MS_MAX / HOUR_MS);
+    match millis(ttl) {
+        TTL_MS_MIN..=TTL_MS_MAX => Ok(Ttl::Lease(ttl)),
+        _ => Err(format!("expected {TTL_MS_MIN}ms to {hours}h, or none")),
+    }
+}
+
+/// Parses the timeout of a wait. `forever` and `unlimited` are the longest one.
+pub(crate) fn wait(text: &str) -> Result<Duration, String> {
+    if is_longest_wait(text) {
+        return Ok(Duration::from_millis(WAIT_MS_MAX));
+    }
+    match duration(text)? {
+        wait if millis(wait) <= WAIT_MS_MAX => Ok(wait),
+        _ => Err(format!("the maximum is {}h", WAIT_MS_MAX / HOUR_MS)),
+    }
+}
+
+/// Parses the path of a file to be written. Only a shell knows what `~` and `$HOME` mean.
+pub(crate) fn path() -> impl TypedValueParser<Value = PathBuf> {
+    PathBufValueParser::new().try_map(|path| path_in(Path::new(""), &path))
+}
+
+/// Parses a prefix of lock names. A star at its end, as in the rights of users, changes nothing.
+pub(crate) fn prefix(text: &str) -> Result<String, Infallible> {
+    Ok(text.strip_suffix('*').unwrap_or(text).to_owned())
+}
+
+/// Parses the address of a server, as one of a list that may contain spaces.
+pub(crate) fn endpoint(text: &str) -> Result<String, String> {
+    let text = bare(text);
+    if text.contains([' ', ';']) {
+        return Err("separate addresses by commas".to_owned());
+    }
+    let address = tenure_client::Options::parse_endpoint(text)
+        .map_err(|error| format!("{error}; write HOST, HOST:PORT or a URL: 127.0.0.1:7601"));
+    address.map(String::from)
+}
+
+/// Parses the address of a server for HTTP.
+pub(crate) fn http(text: &str) -> Result<Address, String> {
+    let address = Address::parse(bare(text));
+    address.map_err(|error| format!("{error}; write HOST:PORT, the port for HTTP: 127.0.0.1:7600"))
+}
+
+/// Parses the name of a zone. An empty one means the default.
+pub(crate) fn zone(text: &str) -> Result<String, String> {
+    let name = bare(text);
+    Ok(if name.is_empty() { "default" } else { name }.to_owned())
+}
+
+/// Parses the name of a lock. A name that is probably a mistake is accepted only in quotes.
+pub(crate) fn name(text: &str) -> Result<Key, String> {
+    let key = Key::from_text(text).map_err(|error| error.to_string())?;
+    let is_quoted = text.starts_with('"');
+    match key.doubt().filter(|doubt| doubt.is_slip() && !is_quoted) {
+        None => Ok(key),
+        Some(doubt) => {
+            let (why, quoted) = (doubt.text(), key.in_quotes());
+            let braces =
+                (doubt == Doubt::Pairs).then(|| format!("; for pairs, write '{{{text}}}'"));
+            let braces = braces.unwrap_or_default();
+            Err(format!(
+                "{why}{braces}; if you mean this name, write '{quoted}'"
+            ))
+        }
+    }
+}
+
+/// Parses a whole number, as other programs print it.
+pub(crate) fn number(text: &str) -> Result<u64, String> {
+    values::number(text).ok_or_else(|| "expected a whole number".to_owned())
+}
+
+/// Parses how long a session outlives its connections.
+pub(crate) fn grace(text: &str) -> Result<Duration, String> {
+    match duration(text)? {
+        grace if millis(grace) >= GRACE_MS_MIN => Ok(grace),
+        _ => Err(format!("the minimum is {} s", GRACE_MS_MIN / 1000)),
+    }
+}
+
+pub(crate) fn mode(text: &str) -> Result<Mode, String> {
+    let what = "expected exclusive, shared, nl, cr, cw, pr, pw or ex";
+    Mode::named(text).ok_or_else(|| what.to_owned())
+}
+
+/// Parses `2/5`: two permits of a lock with a capacity of five.
+pub(crate) fn permits(text: &str) -> Result<Mode, String> {
+    let numbers = text.split_once('/');
+    let numbers = numbers.and_then(|(n, of)| Some((values::number(n)?, values::number(of)?)));
+    let numbers = numbers.filter(|(n, of)| (1..=*of).contains(n) && *of <= PERMITS_MAX);
+    let (n, capacity) = numbers.ok_or_else(|| {
+        format!("expected N/CAPACITY, such as 2/5, and a capacity of at most {PERMITS_MAX}")
+    })?;
+    Ok(Mode::Permits { n, capacity })
+}
+
+/// Parses a lock with its mode, as `shared:queue/in` or `2/5:pool`.
+pub(crate) fn part(text: &str) -> Result<Part, String> {
+    let what = "expected MODE:NAME, such as shared:queue/in, or 2/5:pool for two of five permits";
+    let (how, name) = text.split_once(':').ok_or(what)?;
+    let mode = mode(how).or_else(|_| permits(how)).map_err(|_| what)?;
+    let key = self::name(name)?;
+    Ok(Part { key, mode })
+}
+
+pub(crate) fn value(text: &str) -> Result<String, String> {
+    match text.len() {
+        ..=VALUE_BYTES_MAX => Ok(text.to_owned()),
+        bytes => Err(format!(
+            "it has {bytes} bytes, and the maximum is {VALUE_BYTES_MAX}"
+        )),
+    }
+}
+
+pub(crate) fn session(text: &str) -> Result<SessionId, String> {
+    SessionId::from_hex(bare(text))
+        .ok_or_else(|| "expected 32 hex digits, as `tenure show` prints them".to_owned())
+}
+
+/// Parses a private key from a PEM file.
+pub(crate) fn private_key(file: &str) -> Result<PrivateKey, String> {
+    let bytes = std::fs::read(file).map_err(|error| error.to_string())?;
+    let pem = values::text(&bytes).map_err(|error| error.to_string())?;
+    let lines = pem.lines().map(str::trim).filter(|line| !line.is_empty());
+    let key = SigningKey::from_pkcs8_pem(&lines.collect::<Vec<_>>().join("\n"));
+    let key = key.map_err(|error| format!("not an Ed25519 key in PEM: {error}"))?;
+    Ok(PrivateKey::new(key.to_bytes()))
+}
+
+pub(crate) fn token(text: &str) -> Result<TokenText, String> {
+    let text = bare(text);
+    let what = match text.is_empty() {
+        true => "it is empty",
+        false => "not a token: `tenure acquire` prints one",
+    };
+    TokenText::parse(text).ok_or_else(|| what.to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Ttl, duration, endpoint, name, part, permits, private_key, ttl, wait};
+    use std::time::Duration;
+    use tenure_client::Mode;
+
+    #[test]
+    fn times_have_units() {
+        let seconds = |number| Ok(Duration::from_secs(number));
+        assert_eq!(duration("30s"), seconds(30));
+        assert_eq!(duration("0"), seconds(0));
+        assert_eq!(duration("30000"), seconds(30));
+        for (text, hint) in [
+            ("30", "write 30s,"),
+            ("9999", "or 9999ms"),
+            ("banana", "30s"),
+        ] {
+            let told = duration(text).expect_err(text);
+            assert!(told.contains(hint), "{told}");
+        }
+        assert_eq!(ttl("none"), Ok(Ttl::None));
+        assert!(ttl("499ms").is_err() && ttl("25h").is_err());
+        assert_eq!(wait("24h"), seconds(86_400));
+        assert_eq!(wait("Unlimited"), seconds(86_400));
+        assert_eq!(wait("100h"), Err("the maximum is 24h".to_owned()));
+    }
+
+    #[test]
+    fn an_endpoint_is_a_host_and_a_port() {
+        for good in ["127.0.0.1:7601", " [::1]:7601", "lock-1.example:7601\r"] {
+            assert_eq!(endpoint(good).as_deref(), Ok(good.trim()));
+        }
+        for (short, full) in [
+            ("a", "a:7601"),
+            ("[::1]", "[::1]:7601"),
+            ("HTTPS://a/", "a:443"),
+        ] {
+            assert_eq!(endpoint(short).as_deref(), Ok(full));
+        }
+        for wrong in ["7601", ":7601", "a:0", ""] {
+            assert!(endpoint(wrong).is_err(), "{wrong}");
+        }
+    }
+
+    #[test]
+    fn a_name_that_is_a_slip_is_refused_unless_it_stands_in_quotes() {
+        for (slip, quoted) in [
+            ("jobs ", r#""jobs ""#),
+            ("deploy\r", r#""deploy\u{d}""#),
+            ("a\u{200b}", r#""a\u{200b}""#),
+            (r#"env="test""#, r#""env=\"test\"""#),
+        ] {
+            let told = name(slip).expect_err(slip);
+            assert!(told.ends_with(&format!("write '{quoted}'")), "{told}");
+            assert_eq!(
+                name(quoted).and_then(|key| name(&key.in_quotes())),
+                name(quoted)
+            );
+        }
+        assert!(name("my lock").is_ok() && name("Mu\u{308}ller").is_ok());
+    }
+
+    /// The example of RFC 8410.
+    #[test]
+    fn a_private_key_is_read_however_it_was_saved() {
+        const LINES: [&str; 3] = [
+            "-----BEGIN PRIVATE KEY-----",
+            "MC4CAQAwBQYDK2VwBCIEINTuctv5E1hK1bbY8fdp+K06/nwoy/HU++CXqI9EdVhC",
+            "-----END PRIVATE KEY-----",
+        ];
+        let folder = tempfile::tempdir().expect("there is room");
+        let file = folder.path().join("key.pem");
+        let path = file.to_str().expect("it is text");
+        for ends in ["\n", "\r\n", "\n\n", "\n  "] {
+            std::fs::write(&file, LINES.map(|line| format!("{line}{ends}")).concat())
+                .expect("there is room");
+            assert!(private_key(path).is_ok(), "{ends:?}");
+        }
+    }
+
+    #[test]
+    fn a_lock_says_before_its_name_how_it_is_shared() {
+        let (n, capacity) = (2, 5);
+        assert_eq!(permits("2/5"), Ok(Mode::Permits { n, capacity }));
+        for wrong in ["2", "0/5", "6/5", "2/", "-1/5", "1/1073741825"] {
+            assert!(permits(wrong).is_err(), "{wrong}");
+        }
+        let found = part("cr:a:b").expect("only the first colon ends the mode");
+        assert_eq!(found.key.to_string(), "a:b");
+        assert_eq!(found.mode, Mode::ConcurrentRead);
+        assert_eq!(part(r#"2/5:{a=1u8}"#).map(|part| part.mode), permits("2/5"));
+        for wrong in ["a", "banana:a", "shared:", "6/5:a"] {
+            assert!(part(wrong).is_err(), "{wrong}");
+        }
+    }
+}

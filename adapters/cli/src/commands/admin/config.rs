@@ -1,0 +1,171 @@
+//! `config` and `zone`: the configuration that all servers share.
+
+use crate::args::{ConfigCommand, Edit, Service, ViewArgs, ZoneSet};
+use crate::commands::acquire::user_name;
+use crate::connect::http::{self, Ask, escaped};
+use crate::output::exit::Exit;
+use crate::output::json::text;
+use crate::output::print::{self, Output, age, joined, list, word};
+use crate::output::table::TablePrinter;
+use serde_json::Value;
+use tenure_core::base::values::may_be_secret;
+
+pub(crate) async fn config(command: &ConfigCommand) -> Result<(), Exit> {
+    match command {
+        ConfigCommand::Show(view) => read(view, "/v1/config", show).await,
+        ConfigCommand::History(view) => read(view, "/v1/config/history", show_history).await,
+        ConfigCommand::Set(edit) => change("PATCH", "/v1/config", edit).await,
+    }
+}
+
+/// Prints a part of the shared configuration: as JSON, or by `table`.
+pub(crate) async fn read(
+    view: &ViewArgs,
+    path: &str,
+    table: fn(&Value) -> Result<(), Exit>,
+) -> Result<(), Exit> {
+    let part = http::read_config(&view.service, path).await?;
+    match view.output {
+        Output::Json => print::line(part),
+        Output::Table => table(&part),
+    }
+}
+
+pub(crate) async fn zone(zone: &ZoneSet) -> Result<(), Exit> {
+    let (name, view) = (zone.name.as_str(), &zone.view);
+    match (name, &*zone.settings) {
+        ("ls" | "list", []) => {
+            let config = http::read_config(&view.service, "/v1/config").await?;
+            match view.output {
+                Output::Json => print::lines(list(&config["zones"])),
+                Output::Table => show_zones(&config),
+            }
+        }
+        ("rm" | "remove" | "delete", [other]) if !other.contains('=') => Err(Exit::usage(
+            "a zone cannot be removed. To refuse new locks in it: tenure zone ZONE state=draining",
+        )),
+        (_, []) => Err(Exit::usage(
+            "a setting is missing, such as locks=none. `tenure zone ls` lists the zones",
+        )),
+        (_, settings) => {
+            let path = format!("/v1/zones/{}", escaped(name));
+            let changed = ask("PUT", &path, pairs(settings)?, zone.expect, &view.service).await?;
+            match view.output {
+                Output::Json => print::line(changed),
+                Output::Table => print_change(&changed),
+            }
+        }
+    }
+}
+
+/// Sends a change, and prints its number.
+pub(crate) async fn change(method: &'static str, path: &str, edit: &Edit) -> Result<(), Exit> {
+    let form = pairs(&edit.settings)?;
+    print_change(&ask(method, path, form, edit.expect, &edit.service).await?)
+}
+
+/// Splits arguments of the form `NAME=VALUE`.
+pub(crate) fn pairs<'a>(settings: &'a [String]) -> Result<Vec<(&'a str, &'a str)>, Exit> {
+    let pair = |setting: &'a String| {
+        let is_secret = may_be_secret(setting);
+        let shown = print::text(if is_secret { "…" } else { setting });
+        let wrong = || Exit::usage(format!("{shown}: expected NAME=VALUE"));
+        setting.split_once('=').ok_or_else(wrong)
+    };
+    settings.iter().map(pair).collect()
+}
+
+/// Sends a change, with the name of the user who runs this command. Prints the server's warnings.
+pub(crate) async fn ask(
+    method: &'static str,
+    path: &str,
+    mut form: Vec<(&str, &str)>,
+    expect: Option<u64>,
+    service: &Service,
+) -> Result<Value, Exit> {
+    let by = user_name();
+    form.push(("by", &by));
+    let ask = Ask {
+        method,
+        form: &form,
+        expect,
+        ..Ask::get(path)
+    };
+    let answer = http::ask(service, &ask).await?;
+    for warning in list(&answer["warnings"]) {
+        eprintln!("tenure: warning: {}", word(warning));
+    }
+    Ok(answer)
+}
+
+pub(crate) fn print_change(changed: &Value) -> Result<(), Exit> {
+    print::line(change_text(changed))
+}
+
+/// The number and the hash of a change.
+pub(crate) fn change_text(changed: &Value) -> String {
+    let (change, hash) = (&changed["change"], text(&changed["hash"]));
+    format!("Change {change} is saved (hash {hash})")
+}
+
+fn show(config: &Value) -> Result<(), Exit> {
+    let (change, epoch) = (&config["change"], &config["epoch"]);
+    let (cluster, hash) = (text(&config["cluster"]), text(&config["hash"]));
+    let cluster = format!("cluster {cluster}   change {change} {hash}   epoch {epoch}");
+    let members_min = format!("members_min {}", config["members_min"]);
+    let location = format!("leader_location {}", word(&config["leader_location"]));
+    let rights = format!("rights {}", word(&config["rights"]));
+    let (location, rights) = (location.trim_end(), rights.trim_end());
+    print::lines([&cluster, &members_min, location, rights, ""])?;
+    TablePrinter::new(MEMBER).page(list(&config["members"]).iter().map(member_row))?;
+    print::line("")?;
+    show_zones(config)
+}
+
+fn show_zones(config: &Value) -> Result<(), Exit> {
+    let zones = list(&config["zones"]).iter().map(zone_row);
+    TablePrinter::new(["ZONE", "LOCKS", "TICKETS", "SESSIONS", "STATE", "RATE"]).page(zones)
+}
+
+fn zone_row(zone: &Value) -> [String; 6] {
+    let bound = |name: &str| {
+        let bound = zone[name].as_u64();
+        bound.map_or_else(|| "none".to_owned(), |bound| bound.to_string())
+    };
+    let state = zone["state"].as_str().unwrap_or("open").to_owned();
+    let [locks, tickets, sessions, rate] = ["locks", "tickets", "sessions", "rate"].map(bound);
+    [word(&zone["name"]), locks, tickets, sessions, state, rate]
+}
+
+/// The columns of [`member_row`].
+pub(crate) const MEMBER: [&str; 7] = ["ID", "ROLE", "NEXT", "PEER", "CLIENT", "HTTP", "LOCATION"];
+
+/// The row of a member: its number, its role, its next role, and its addresses.
+pub(crate) fn member_row(member: &Value) -> [String; 7] {
+    let drains = (member["drains"] == true).then(|| "drains".to_owned());
+    let next = drains.into_iter().chain(next(&member["next"]));
+    let [role, peer, client, http, location] =
+        ["role", "peer", "client", "http", "location"].map(|name| word(&member[name]));
+    let (id, next) = (member["id"].to_string(), joined(next, ", "));
+    [id, role, next, peer, client, http, location]
+}
+
+/// The planned change of a member's role.
+fn next(next: &Value) -> Option<String> {
+    let role = |name: &str| next[name].as_str();
+    match (role("become"), role("ask"), next["make_room_for"].as_u64()) {
+        (Some(role), ..) => Some(format!("becomes {role}")),
+        (_, Some(role), _) => Some(format!("needs approval as {role}")),
+        (.., Some(newcomer)) => Some(format!("to be replaced by {newcomer}")),
+        (None, None, None) => next["leave"].is_object().then(|| "leaves".to_owned()),
+    }
+}
+
+fn show_history(history: &Value) -> Result<(), Exit> {
+    let past = list(&history["changes"]).iter().map(|past| {
+        let [change, what] = ["change", "what"].map(|name| past[name].to_string());
+        let ago = age(past["age_ms"].as_u64());
+        [change, ago, word(&past["by"]), what]
+    });
+    TablePrinter::new(["CHANGE", "AGO", "BY", "WHAT"]).page(past)
+}

@@ -1,0 +1,160 @@
+//! `doctor`: finds problems of a cluster, or of a server before its first start, and says what to
+//! do.
+//!
+//! It asks every server that it can reach, because one that is cut off from the others reports a
+//! cluster without a leader. The exit code is 1 for warnings too, or no scheduled job would notice
+//! them.
+
+use crate::args::ViewArgs;
+use crate::output::exit::Exit;
+use crate::output::print::{Output, line, text};
+use crate::output::suggested_commands;
+use crate::output::table::{Tone, paint};
+use clap::Args;
+use serde::Serialize;
+use serde_json::{Value, json};
+use std::path::PathBuf;
+
+mod checks;
+mod collect;
+mod preflight;
+
+/// The longest normal sync. A slower disk is a slow one, or other programs use it.
+const SYNC_MS_MAX: f64 = 10.0;
+/// The minimum free space. It is enough for a log and two small snapshots.
+const FREE_BYTES_MIN: u64 = 1 << 30;
+
+/// What `doctor` takes.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Exits with 0 if there is no problem, else with 1. Each problem comes with its cause and a fix.")]
+pub(crate) struct Doctor {
+    /// Check this configuration file and all that it names, on the server's machine before its first start.
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
+    #[command(flatten)]
+    view: ViewArgs,
+}
+
+/// The result of one check.
+#[derive(Clone, Debug, Eq, PartialEq, Serialize)]
+struct Check {
+    /// The part of the cluster that was checked.
+    group: &'static str,
+    state: Severity,
+    what: String,
+    /// The cause. Empty if there is no problem.
+    why: String,
+    /// What to do. Empty if there is no problem.
+    #[serde(rename = "do")]
+    act: String,
+}
+
+#[derive(Clone, Copy, Debug, Eq, PartialEq, Serialize)]
+#[serde(rename_all = "lowercase")]
+enum Severity {
+    #[serde(rename = "ok")]
+    Good,
+    /// The cluster works, but an operator should look at it.
+    #[serde(rename = "odd")]
+    Warning,
+    Wrong,
+}
+
+impl Check {
+    fn new(state: Severity, group: &'static str, what: impl Into<String>) -> Self {
+        Self {
+            group,
+            state,
+            what: what.into(),
+            why: String::new(),
+            act: String::new(),
+        }
+    }
+
+    fn good(group: &'static str, what: impl Into<String>) -> Self {
+        Self::new(Severity::Good, group, what)
+    }
+
+    /// A warning. It needs a [`Self::cause`] and a [`Self::fix`].
+    fn warning(group: &'static str, what: impl Into<String>) -> Self {
+        Self::new(Severity::Warning, group, what)
+    }
+
+    /// An error. It needs a [`Self::cause`] and a [`Self::fix`].
+    fn wrong(group: &'static str, what: impl Into<String>) -> Self {
+        Self::new(Severity::Wrong, group, what)
+    }
+
+    fn cause(mut self, why: impl Into<String>) -> Self {
+        self.why = why.into();
+        self
+    }
+
+    fn fix(mut self, act: impl Into<String>) -> Self {
+        self.act = suggested_commands::complete(&act.into());
+        self
+    }
+
+    /// The problems, or this good result if there are none.
+    fn unless(self, problems: impl IntoIterator<Item = Self>) -> Vec<Self> {
+        let all = Vec::from_iter(problems);
+        if all.is_empty() { vec![self] } else { all }
+    }
+}
+
+/// The warning for a disk whose syncs take longer than [`SYNC_MS_MAX`].
+fn slow_disk(group: &'static str, what: String) -> Check {
+    Check::warning(group, what)
+        .cause("every change waits for the disks of a majority")
+        .fix("check which other programs write to that disk (iostat -x 1); a local SSD takes less than 10 ms")
+}
+
+pub(crate) async fn doctor(doctor: &Doctor) -> Result<(), Exit> {
+    let checks = match &doctor.config {
+        Some(file) => preflight::checks(file).await,
+        None => collect::checks(&doctor.view.service).await,
+    };
+    match doctor.view.output {
+        Output::Table => table(&checks)?,
+        Output::Json => line(document(&checks))?,
+    }
+    let count = |state| checks.iter().filter(|check| check.state == state).count();
+    match (count(Severity::Wrong), count(Severity::Warning)) {
+        (0, 0) => Ok(()),
+        (errors, warnings) => Err(Exit::refused(format!(
+            "errors: {errors}, warnings: {warnings}"
+        ))),
+    }
+}
+
+fn document(checks: &[Check]) -> Value {
+    let ok = checks.iter().all(|check| check.state == Severity::Good);
+    json!({ "ok": ok, "checks": checks })
+}
+
+fn table(checks: &[Check]) -> Result<(), Exit> {
+    let mut group = "";
+    for check in checks {
+        if check.group != group {
+            group = check.group;
+            line(paint(group, Tone::Head))?;
+        }
+        let (sign, tone) = match check.state {
+            Severity::Good => ("✓ ok", Tone::Good),
+            Severity::Warning => ("! warning", Tone::Warning),
+            Severity::Wrong => ("✗ wrong", Tone::Bad),
+        };
+        let sign = paint(&format!("{sign:<9}"), tone);
+        line(format!("  {sign}  {}", text(&check.what)))?;
+        for (word, said_of_it) in [("why", &check.why), ("do", &check.act)] {
+            if !said_of_it.is_empty() {
+                line(format!("             {word:<3}  {}", text(said_of_it)))?;
+            }
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod advice_tests;

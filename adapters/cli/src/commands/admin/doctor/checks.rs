@@ -1,0 +1,61 @@
+//! Finds the problems of a cluster in the state that its servers reported.
+
+use super::collect::{ReportedConfig, ReportedLock, ReportedUser};
+use super::{Check, Severity};
+use crate::connect::cluster_status::{ClusterState, ReportedStatus};
+use crate::output::print::joined;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+mod cluster;
+mod disks;
+mod quorum;
+mod servers;
+mod token_keys;
+
+pub(super) const QUORUM_ONLY: &str = "quorum-only";
+
+/// The collected state of a cluster.
+pub(super) struct ClusterFindings {
+    pub(super) servers: ClusterState,
+    /// How long the collection took. Each answer is from some moment in this time.
+    pub(super) took: Duration,
+    /// The shared configuration. Empty without a leader, since no server reports it then.
+    pub(super) config: ReportedConfig,
+    /// The locks with the longest queues.
+    pub(super) locks: Vec<ReportedLock>,
+    pub(super) users: Vec<ReportedUser>,
+    /// Servers that listen for their peers at another address than the configuration says: the
+    /// number, the configured address, and the real one.
+    pub(super) moved: Vec<(u64, String, String)>,
+}
+
+pub(super) fn judge(found: &ClusterFindings) -> Vec<Check> {
+    let parts = [servers::judge, quorum::judge, cluster::judge, disks::judge];
+    parts.iter().flat_map(|judge| judge(found)).collect()
+}
+
+/// Groups the servers by a value that they report.
+fn alike<T: Ord>(
+    servers: &ClusterState,
+    of: impl Fn(&ReportedStatus) -> T,
+) -> BTreeMap<T, Vec<String>> {
+    let mut said = BTreeMap::<T, Vec<String>>::new();
+    for (id, status) in servers.up() {
+        said.entry(of(status)).or_default().push(id.to_string());
+    }
+    said
+}
+
+/// The values and the servers that report them, in one line.
+fn values_by_server<T: Ord>(
+    said: &BTreeMap<T, Vec<String>>,
+    name: impl Fn(&T) -> String,
+) -> String {
+    let all = said.iter();
+    let all = all.map(|(what, ids)| format!("{}: server {}", name(what), ids.join(", ")));
+    joined(all, "; ")
+}
+
+#[cfg(test)]
+mod tests;

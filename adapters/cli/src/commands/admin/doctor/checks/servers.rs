@@ -1,0 +1,201 @@
+//! Checks each server.
+
+use super::{Check, ClusterFindings, alike, quorum, token_keys, values_by_server};
+use crate::connect::cluster_status::{ClusterState, ReportedServer, ReportedStatus};
+use tenure_core::base::limits::ELECTION_TIMEOUT;
+
+const GROUP: &str = "servers";
+/// The minimum number of connections. If a server supports fewer, its limit for open files is low.
+const CONNECTIONS_MIN: u64 = 1_000;
+
+pub(super) fn judge(found: &ClusterFindings) -> Vec<Check> {
+    let servers = &found.servers;
+    let count = servers.servers.len();
+    let all_answer = Check::good(GROUP, format!("{count} of {count} answer"));
+    let [up, needed, _] = quorum::count_voters(servers);
+    let mut checks = all_answer.unless(servers.down().map(|down| silent(down, up >= needed)));
+    checks.extend(versions(servers));
+    checks.extend(token_keys::judge(servers));
+    checks.extend(rounds(servers));
+    let drains = found.config.members.iter().filter(|member| member.drains);
+    checks.extend(drains.map(|member| drained(member.id)));
+    checks.extend(found.joining().map(joining));
+    for server in &servers.servers {
+        if let Some(status) = &server.status {
+            checks.extend(problems(found, server.id, status));
+            checks.extend(faults(server.id, status));
+        }
+    }
+    checks
+}
+
+/// The result for a server that does not answer. The error shows the likely cause. Members can be
+/// changed only with a majority.
+fn silent((server, error): (&ReportedServer, &str), has_majority: bool) -> Check {
+    let id = server.id;
+    let error_has = |words: &[&str]| words.iter().any(|word| error.contains(word));
+    let down = |cause: &str| {
+        Check::wrong(GROUP, format!("server {id} does not answer"))
+            .cause(format!("{cause} ({}: {error})", server.http))
+    };
+    let (if_lost, when) = match has_majority {
+        true => (
+            format!("If its data is lost: tenure member replace {id}"),
+            "",
+        ),
+        false => (
+            "It can't be replaced until a majority runs".to_owned(),
+            ", once a majority runs",
+        ),
+    };
+    let set_http = format!("tenure member set {id} http=HOST:PORT{when}");
+    if error_has(&["refused"]) {
+        down("no program listens there")
+            .fix(format!("start it; its log says why it ended. {if_lost}"))
+    } else if error_has(&["no answer", "timed out"]) {
+        down("its process hangs, or its machine or the network to it is down").fix(format!(
+            "check that machine: is it up, does the process run, does a firewall drop packets? {if_lost}"
+        ))
+    } else if error_has(&["lookup", "not known", "resolve"]) {
+        let fix = format!("correct the name in DNS, or the address: {set_http}");
+        down("the host name can't be resolved").fix(fix)
+    } else if error_has(&["another cluster"]) {
+        down("a server of another cluster listens there").fix(format!(
+            "if that cluster was restored from this one, stop this one. Otherwise correct the address: {set_http}"
+        ))
+    } else if error_has(&["answers at its address"]) {
+        down("another member listens there").fix(format!(
+            "if that member has replaced it: tenure member remove {id}{when}. Otherwise correct the address: {set_http}"
+        ))
+    } else if error_has(&["no HTTP"]) {
+        down("another program listens there").fix(format!("correct the address: {set_http}"))
+    } else {
+        down("it runs, but does not serve").fix("check its log, which says what it waits for")
+    }
+}
+
+fn versions(servers: &ClusterState) -> Option<Check> {
+    let said = alike(servers, |status| match status.program_level {
+        Some(level) => format!("{} (level {level})", status.version),
+        None => status.version.clone(),
+    });
+    let used = servers.most(|status| status.level.unwrap_or_default());
+    let known = servers.most(|status| status.program_level.unwrap_or_default());
+    let in_use = match used {
+        0 => String::new(),
+        level => format!("; the cluster uses level {level}"),
+    };
+    let version = said.keys().next()?;
+    Some(if said.len() > 1 {
+        Check::warning(GROUP, "the servers run different versions")
+            .cause(values_by_server(&said, Clone::clone) + &in_use)
+            .fix("finish the upgrade, one server after the other")
+    } else if (1..known).contains(&used) {
+        Check::warning(GROUP, format!("the cluster still uses level {used}"))
+            .cause(format!("the servers that answer run {version}, but the level rises only when all members do"))
+            .fix("start and upgrade the other members, or remove them; if there are none, run this again in a few seconds")
+    } else {
+        Check::good(GROUP, format!("one version: {version}{in_use}"))
+    })
+}
+
+/// The longest rounds of the servers' loops.
+fn rounds(servers: &ClusterState) -> Vec<Check> {
+    let all = || {
+        let up = servers.up();
+        up.filter_map(|(id, status)| Some((id, status.longest_round_ms?)))
+    };
+    let Some(longest) = all().map(|(_, ms)| ms).reduce(f64::max) else {
+        return Vec::new();
+    };
+    let too_long = all().filter(|(_, ms)| ms / 1000.0 >= ELECTION_TIMEOUT.as_secs_f64());
+    let too_long = too_long.map(|(id, ms)| {
+        Check::warning(GROUP, format!("server {id} answered nothing for {ms:.0} ms in the last two minutes"))
+            .cause("one iteration of its main loop took that long; on the leader, this causes an election")
+            .fix("check that its machine has a free core, does not swap, and has no CPU limit that throttles it")
+    });
+    let good = format!("the longest recent round of a server took {longest:.1} ms");
+    Check::good(GROUP, good).unless(too_long)
+}
+
+fn drained(id: u64) -> Check {
+    Check::warning(GROUP, format!("server {id} is draining"))
+        .cause("an operator ran `tenure member drain`: it serves no clients, and does not lead")
+        .fix(format!("after the maintenance: tenure member undrain {id}"))
+}
+
+fn joining(id: u64) -> Check {
+    let what = format!("server {id} waits for an operator's approval");
+    Check::warning(GROUP, what)
+        .cause("its invitation requires it (approve=true); until then the other servers do not connect to it")
+        .fix(format!("run `tenure member approve {id}`, or `tenure member remove {id}` if you do not know this server"))
+}
+
+/// The problems of a server that answers.
+fn problems(found: &ClusterFindings, id: u64, status: &ReportedStatus) -> Vec<Check> {
+    let mut checks = Vec::new();
+    let mut members = found.config.members.iter();
+    let drains = members.any(|member| member.id == id && member.drains);
+    // Other checks report these causes.
+    let is_known = status.disk.full || found.lacks_members() || drains;
+    if let Some(why) = status.refuses.as_ref().filter(|_| !is_known) {
+        let what = format!("server {id} grants no new locks");
+        let fix = "run this again in a few seconds; if it persists, check the server's log";
+        checks.push(Check::wrong(GROUP, what).cause(why).fix(fix));
+    }
+    if let max @ 1..CONNECTIONS_MIN = status.connections_max {
+        let what = format!("server {id} accepts only {max} connections of each kind");
+        let why = "its limit for open files is low";
+        let fix = "raise the limit (systemd: LimitNOFILE=65536, shell: `ulimit -Hn`), and restart the server";
+        checks.push(Check::warning(GROUP, what).cause(why).fix(fix));
+    }
+    if let Some(remaining_ms) = status.certificate_remaining_ms {
+        let days = remaining_ms / (24 * 3_600_000);
+        let what = format!("the certificate of server {id} expires in {days} days");
+        let why = "browsers and other clients that check it will refuse the server";
+        let fix = "renew tls.crt and tls.key in the folder that `tls` names in the server's configuration";
+        checks.push(Check::warning(GROUP, what).cause(why).fix(fix));
+    }
+    checks
+}
+
+fn faults(id: u64, status: &ReportedStatus) -> Vec<Check> {
+    let fault = |count: u64, what: &str, cause: &str, fix: &str| {
+        let what = format!("server {id} {what}, {count} times since its start");
+        (count > 0).then(|| Check::warning(GROUP, what).cause(cause).fix(fix))
+    };
+    let all = [
+        fault(
+            status.faults.clock,
+            "found a wrong clock",
+            "leases are timed by the clocks of a majority, so wrong clocks can make them last longer",
+            "its log names the server with that clock: check the clock and the load of that machine",
+        ),
+        fault(
+            status.faults.lost_data,
+            "found that another server lost data that it had acknowledged",
+            "an older state of its disk was restored, or the disk drops synced data",
+            "its log names that server: stop it, and run `tenure member replace ID`",
+        ),
+        fault(
+            status.faults.snapshot,
+            "failed to store a snapshot, or read a damaged one",
+            "its disk is failing or full",
+            "check its log, which has the cause, and the disk",
+        ),
+    ];
+    all.into_iter().flatten().collect()
+}
+
+impl ClusterFindings {
+    /// Servers that have joined and wait for approval.
+    pub(super) fn joining(&self) -> impl Iterator<Item = u64> {
+        let members = self.config.members.iter();
+        members.filter_map(|member| member.next["ask"].is_string().then_some(member.id))
+    }
+
+    /// Whether new locks are refused because too few servers hear each other.
+    pub(super) fn lacks_members(&self) -> bool {
+        (self.servers.up().count() as u64) < self.config.members_min
+    }
+}

@@ -1,0 +1,214 @@
+//! Checks a server before its first start.
+
+use super::Check;
+use crate::connect::{credentials, http, probe};
+use std::fs;
+use std::io::{self, ErrorKind};
+use std::net::{IpAddr, TcpListener, ToSocketAddrs as _};
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+use tenure_core::base::values::Address;
+use tenure_rt::net::resolve_all;
+use tenure_rt::open_file_limit;
+use tenure_server::console::shell_quote;
+use tenure_server::{ClusterSource, JoinCredential, Settings, TokenKey, token_key};
+
+mod data_dir;
+
+/// The minimum limit for open files and connections. It is enough for a small cluster that grows.
+const FILES_MIN: usize = 2_000;
+
+pub(super) async fn checks(file: &Path) -> Vec<Check> {
+    let name = file.display();
+    let settings = match Settings::load(file) {
+        Ok(settings) => settings,
+        Err(error) => {
+            let check = Check::wrong("file", format!("{name} is invalid"));
+            let fix = "correct it: docs/CONFIGURATION.md explains each setting";
+            return vec![check.cause(error.to_string()).fix(fix)];
+        }
+    };
+    let mut checks = vec![Check::good("file", format!("{name} is valid"))];
+    checks.push(token_key(&settings.token_key, &settings.data));
+    reach_as(file, &settings);
+    checks.extend(other_key(&settings).await);
+    checks.extend(data_dir::checks(&settings.data));
+    checks.extend(addresses(&settings));
+    checks.extend(files(open_file_limit::raise()));
+    // After the first start the data directory says to which cluster the server belongs.
+    if let ClusterSource::Join(join) = &settings.origin
+        && !settings.data.exists()
+    {
+        checks.extend(invitation(join.proof.as_ref()));
+        checks.push(members(&join.addresses).await);
+    }
+    checks
+}
+
+/// Lets this process connect like that server would, with its token key or its invitation.
+fn reach_as(file: &Path, settings: &Settings) {
+    if settings.token_key.path().exists() {
+        if let Err(error) = credentials::begin(Some(file), &[]) {
+            tracing::debug!(%error, "the servers are asked without TLS");
+        }
+    } else if let ClusterSource::Join(join) = &settings.origin
+        && let Some(JoinCredential::TokenFile(file)) = &join.proof
+        && let Ok(invitation) = tenure_server::invitation(file)
+    {
+        credentials::begin_invited(&invitation);
+    }
+}
+
+fn token_key(at: &TokenKey, data: &Path) -> Check {
+    let group = "token key";
+    let path = match at {
+        TokenKey::Own(path) if !path.exists() && !data.join("superblock").exists() => {
+            let what = format!("{} is created at the first start", path.display());
+            return Check::good(group, what);
+        }
+        TokenKey::Own(path) | TokenKey::Shared(path) => path,
+    };
+    let (name, shared) = (path.display(), TokenKey::Shared(path.clone()));
+    let key = match token_key::load(&shared) {
+        Ok(key) => key,
+        Err(error) => {
+            return Check::wrong(group, "there is no valid token key")
+                .cause(error.to_string())
+                .fix(format!("copy it from another member; for a new cluster, create one with `tenure token-key {}`", shell_quote::word(&name)));
+        }
+    };
+    let is_weak = |key: [u8; 32]| key.iter().all(|byte| *byte == key[0]);
+    if key.each().any(|one| is_weak(one.token_key())) {
+        return Check::wrong(group, format!("{name} does not contain a random key"))
+            .cause("all of its bytes are the same, so the tokens of all locks can be forged")
+            .fix(format!("delete it, create a new one with `tenure token-key {}`, and copy that to all servers", shell_quote::word(&name)));
+    }
+    let mode = fs::metadata(path).map_or(0, |file| file.permissions().mode() & 0o777);
+    // The packages and Kubernetes give the file to root, and let the server's group read it.
+    if mode & 0o037 == 0 {
+        return Check::good(group, format!("{name} is closed to other users ({mode:o})"));
+    }
+    let what = format!("other users than its owner may read or write {name} ({mode:o})");
+    Check::wrong(group, what)
+        .cause("a user who reads it can forge the tokens of all locks")
+        .fix(format!(
+            "run `chmod g-wx,o= {}`; if another user may have read the key, create a new one for all servers",
+            shell_quote::word(&name)
+        ))
+}
+
+/// The result if a running member has another token key. Each would refuse the tokens of the other.
+async fn other_key(settings: &Settings) -> Option<Check> {
+    let own = match &settings.token_key {
+        TokenKey::Shared(path) if path.exists() => token_key::load(&settings.token_key).ok()?,
+        TokenKey::Shared(_) | TokenKey::Own(_) => return None,
+    };
+    let own = token_key::id(&own);
+    for name in others(settings) {
+        for address in resolve_all(&name).await.unwrap_or_default() {
+            let theirs = token_key::id_at(credentials::dialer(), address, &name).await;
+            if theirs.is_some_and(|theirs| theirs != own) {
+                let what = format!("the server at {name} has another token key");
+                let why = "each server would refuse the tokens that the other one issued";
+                let fix = "copy the newer token_key file to the other server";
+                return Some(Check::wrong("token key", what).cause(why).fix(fix));
+            }
+        }
+    }
+    None
+}
+
+/// The HTTP addresses of other members, according to the file.
+fn others(settings: &Settings) -> Vec<String> {
+    match &settings.origin {
+        ClusterSource::Join(join) => join.addresses.clone(),
+        ClusterSource::Listed(config) | ClusterSource::Dev(config) => {
+            let members = config.members().iter();
+            let others = members.filter(|member| member.node != config.me());
+            others.map(|member| member.http.clone()).collect()
+        }
+        ClusterSource::Bootstrap(_) | ClusterSource::Restore(_) | ClusterSource::Remembered => {
+            Vec::new()
+        }
+    }
+}
+
+/// Checks whether the server can listen at its addresses.
+fn addresses(settings: &Settings) -> Vec<Check> {
+    let member = &settings.member;
+    let all = [
+        ("peers", &member.peer),
+        ("native clients", &member.client),
+        ("HTTP", &member.http),
+    ];
+    let taken = all.iter().filter_map(|(whom, address)| {
+        let error = listen(address, settings.bind).err()?;
+        let what = format!("the server can't listen for {whom} at {address}");
+        let check = Check::wrong("addresses", what);
+        Some(check.cause(error.to_string()).fix(way_out(&error)))
+    });
+    Check::good("addresses", "all three are free").unless(taken)
+}
+
+/// What to do if the server cannot listen at an address.
+fn way_out(error: &io::Error) -> &'static str {
+    match error.kind() {
+        ErrorKind::AddrInUse => {
+            "stop the program that listens there (ss -ltnp), or set another address in the files of all members; \
+             if this server is already running, check it with --root instead of --config"
+        }
+        ErrorKind::AddrNotAvailable => "set an address of this machine (`ip address` lists them)",
+        ErrorKind::PermissionDenied => {
+            "use port 1024 or higher: lower ports are reserved for the system"
+        }
+        _ => "set HOST:PORT, with a host name that this machine can resolve",
+    }
+}
+
+fn listen(address: &str, bind: Option<IpAddr>) -> io::Result<()> {
+    let port = Address::meant(address).map(|address| address.port());
+    if let (Some(ip), Ok(port)) = (bind, port) {
+        return TcpListener::bind((ip, port)).map(drop);
+    }
+    let all: Vec<_> = address.to_socket_addrs()?.take(1).collect();
+    TcpListener::bind(&*all).map(drop)
+}
+
+/// The result if the limit for open files is too low. Each connection needs one.
+fn files(allowed: usize) -> Option<Check> {
+    (allowed < FILES_MIN).then(|| {
+        let what = format!("only {allowed} files and connections may be open at once");
+        Check::warning("files", what)
+            .cause("each client needs one, and the server itself needs a few hundred")
+            .fix("raise the limit (systemd: LimitNOFILE=65536, shell: `ulimit -Hn`)")
+    })
+}
+
+/// The result if the server has no secret for its join.
+fn invitation(proof: Option<&JoinCredential>) -> Option<Check> {
+    let why = match proof {
+        Some(JoinCredential::Id(_) | JoinCredential::Invitation(_)) => return None,
+        Some(JoinCredential::TokenFile(file)) => tenure_server::invitation(file).err()?.to_string(),
+        None => "`token_file` is missing under [join]".to_owned(),
+    };
+    let check = Check::wrong("join", "there is no invitation");
+    let fix = "run `tenure member invite` at any member, and write what it prints into that file";
+    Some(check.cause(why).fix(fix))
+}
+
+/// Checks whether a member answers that can let this server join.
+async fn members(addresses: &[String]) -> Check {
+    let mut errors = Vec::new();
+    for address in addresses {
+        match http::get_at(std::slice::from_ref(address), probe::PATIENCE, "/healthz").await {
+            Ok(_) => return Check::good("join", format!("a member answers at {address}")),
+            Err(error) => errors.push(error.message),
+        }
+    }
+    Check::wrong("join", "no member of the cluster to join answers")
+        .cause(errors.join("; "))
+        .fix("start one, or set `addresses` to the members' HTTP addresses")
+}
+
+#[cfg(test)]
+mod tests;

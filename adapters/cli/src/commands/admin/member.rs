@@ -1,0 +1,285 @@
+//! `member`: lists, adds, changes and removes the servers of the cluster.
+
+use crate::args::{Edit, MemberCommand, One, Service, ViewArgs};
+use crate::commands::admin::config::{MEMBER, ask, change, member_row, pairs, print_change};
+use crate::connect::cluster_status::ClusterState;
+use crate::connect::credentials;
+use crate::connect::http::{self, Ask};
+use crate::output::exit::{Code, Exit};
+use crate::output::json::text;
+use crate::output::print::{self, Output, list};
+use crate::output::table::TablePrinter;
+use join_command::{JoinLine, secure_invitation};
+use serde_json::Value;
+use std::time::Duration;
+use tenure_core::base::limits::DISK_PATIENCE;
+use tenure_core::base::time::HostTime;
+use tenure_core::base::values::{Invitation, Span};
+use tenure_core::config::ChangeConflict;
+use tenure_rt::clock;
+use tenure_server::client::text_at;
+
+mod join_command;
+mod liveness;
+mod replace;
+
+/// How long to wait for a leader transfer to begin. A leader gives up after 0.3 s.
+const TRANSFER_PATIENCE: Duration = Duration::from_millis(1_500);
+/// How much longer to wait while a server knows no leader. A slow disk may delay the promise of the
+/// candidate, and then those of the voters.
+const ELECTION_PATIENCE: Duration = DISK_PATIENCE.saturating_mul(2);
+/// How often to ask for a transfer to a named server. A leader refuses one that has not acknowledged
+/// its log yet, as just after a start or an election.
+const TRANSFER_ATTEMPTS: u32 = 3;
+/// How long to wait until a drained leader has transferred. It tries every few seconds to find a
+/// fit server.
+const DRAIN_PATIENCE: Duration = Duration::from_secs(15);
+/// How often to check which server leads.
+const LOOK_EVERY: Duration = Duration::from_millis(50);
+
+pub(crate) async fn member(verb: &MemberCommand) -> Result<(), Exit> {
+    match verb {
+        MemberCommand::Ls(view) => ls(view).await,
+        MemberCommand::Transfer { id, service } => transfer(*id, service).await,
+        MemberCommand::Set { id, edit } => {
+            change("PATCH", &format!("/v1/members/{id}"), edit).await
+        }
+        MemberCommand::Add(edit) => add("/v1/members", pairs(&edit.settings)?, edit).await,
+        MemberCommand::Replace { id, edit } => {
+            replace::replace(*id, edit).await?;
+            recommend_rotation(*id, &edit.service).await;
+            Ok(())
+        }
+        MemberCommand::Remove(one) => {
+            print_change(&remove(one.id, one.expect, &one.service).await?)?;
+            recommend_rotation(one.id, &one.service).await;
+            Ok(())
+        }
+        MemberCommand::Promote { one, quorum_only } => {
+            let role = if *quorum_only { "quorum-only" } else { "voter" };
+            on_one(one, ":role", vec![("role", role)]).await
+        }
+        MemberCommand::Demote(one) => on_one(one, ":role", vec![("role", "observer")]).await,
+        MemberCommand::Approve(one) => on_one(one, ":approve", Vec::new()).await,
+        MemberCommand::Drain { one, wait } => {
+            on_one(one, ":drain", Vec::new()).await?;
+            if !wait {
+                return Ok(());
+            }
+            let deadline = clock::now().plus(DRAIN_PATIENCE);
+            let now = leader(&one.service).await?;
+            new_leader(&one.service, None, Some(one.id), now, deadline).await
+        }
+        MemberCommand::Undrain(one) => on_one(one, ":undrain", Vec::new()).await,
+        MemberCommand::Invite {
+            settings,
+            count,
+            service,
+        } => invite(pairs(settings)?, *count, service).await,
+        MemberCommand::Uninvite { hash, service } => {
+            // A hash has 64 digits too, so only the printed form shows that this is the secret.
+            let is_secret = hash.contains('_') && Invitation::parse(hash).is_some();
+            let field = if is_secret { "secret" } else { "secret_hash" };
+            let form = vec![(field, hash.as_str())];
+            print_change(&ask("POST", "/v1/members:uninvite", form, None, service).await?)
+        }
+    }
+}
+
+/// Recommends a new token key, because a removed server knew the old one.
+async fn recommend_rotation(gone: u64, service: &Service) {
+    let at = http::addresses(service).await.unwrap_or_default();
+    for http in at {
+        // Only servers with TLS have a certificate.
+        if let Ok((200, _)) = text_at(credentials::dialer(), &http, &Ask::get("/ca.crt")).await {
+            eprintln!(
+                "tenure: server {gone} knew the token key. Rotate the key if someone else could read its disk: see `tenure token-key --help`"
+            );
+            return;
+        }
+    }
+}
+
+/// Prints invitations. With TLS one is all that a new machine needs, so this prints the command that
+/// joins it.
+async fn invite(form: Vec<(&str, &str)>, count: u8, service: &Service) -> Result<(), Exit> {
+    warn_of_bare_ttl(&form);
+    let addresses = http::addresses(service).await?;
+    let at = [addresses.first().map_or("HOST:7600", String::as_str)];
+    let mut has_tls = true;
+    for _ in 0..count {
+        let invited = ask("POST", "/v1/members:invite", form.clone(), None, service).await?;
+        let secret = text(&invited["secret"]);
+        has_tls = secure_invitation(secret).is_some();
+        match has_tls {
+            true => print::line(JoinLine::new(secret, &at, "").command)?,
+            false => print::line(secret)?,
+        }
+    }
+    if !has_tls {
+        let line = JoinLine::new("INVITATION", &at, "");
+        eprintln!(
+            "tenure: this cluster has no TLS. Start each new server with `{}`, with {}",
+            line.command, line.placeholders
+        );
+    }
+    Ok(())
+}
+
+/// Removes a member. If `members_min` prevents that, the error says what to do.
+async fn remove(id: u64, expect: Option<u64>, service: &Service) -> Result<Value, Exit> {
+    let path = format!("/v1/members/{id}");
+    let removed = ask("DELETE", &path, Vec::new(), expect, service).await;
+    let too_few = ChangeConflict::MembersMin.to_string();
+    if !removed
+        .as_ref()
+        .is_err_and(|it| it.message.contains(&too_few))
+    {
+        return removed;
+    }
+    let config = http::get(service, "/v1/config").await?;
+    let wanted = config["members_min"].as_u64().unwrap_or_default();
+    Err(Exit::refused(format!(
+        "server {id} can't be removed, because members_min requires {wanted} members. Run `tenure config set members_min={}`, \
+         and repeat this command. Raise the setting again when a new server has joined",
+        wanted.saturating_sub(1)
+    )))
+}
+
+/// Warns about a `ttl` without a unit, which counts milliseconds.
+fn warn_of_bare_ttl(form: &[(&str, &str)]) {
+    let ttls = form.iter().filter(|(name, _)| *name == "ttl");
+    let spans = ttls.filter_map(|(_, ttl)| Span::parse(ttl).ok());
+    for ms in spans.filter(|span| !span.has_unit()).map(Span::ms) {
+        eprintln!("tenure: ttl={ms} has no unit: it means {ms}ms. For seconds, write ttl={ms}s");
+    }
+}
+
+async fn on_one(one: &One, verb: &str, form: Vec<(&str, &str)>) -> Result<(), Exit> {
+    let path = format!("/v1/members/{}{verb}", one.id);
+    print_change(&ask("POST", &path, form, one.expect, &one.service).await?)
+}
+
+async fn transfer(to: Option<u64>, service: &Service) -> Result<(), Exit> {
+    let id = to.map(|id| id.to_string());
+    let form: Vec<_> = id.iter().map(|id| ("to", id.as_str())).collect();
+    // Without `to`, a second request could move the lead twice.
+    let mut attempts = if to.is_some() { TRANSFER_ATTEMPTS } else { 1 };
+    let end = clock::now().plus(ELECTION_PATIENCE);
+    loop {
+        let asked = http::post(service, "/v1/cluster:transfer-leader", &form).await?;
+        let before = asked["leader"].as_u64();
+        let deadline = clock::now().plus(TRANSFER_PATIENCE);
+        attempts -= 1;
+        match new_leader(service, to, before, before, deadline).await {
+            Err(exit) if exit.code == Code::Refused && attempts > 0 && clock::now() < end => {}
+            ended => return ended,
+        }
+    }
+}
+
+/// Waits until the server `to` leads, or if none is named, another one than `before`. `now` is the
+/// last known leader.
+async fn new_leader(
+    service: &Service,
+    to: Option<u64>,
+    before: Option<u64>,
+    mut now: Option<u64>,
+    deadline: HostTime,
+) -> Result<(), Exit> {
+    let is_done = |now: Option<u64>| match to {
+        Some(_) => now == to,
+        None => now.is_some() && before.is_some() && now != before,
+    };
+    let (mut look_at, end) = (deadline, deadline.plus(ELECTION_PATIENCE));
+    while !is_done(now) {
+        if clock::now() >= look_at {
+            if clock::now() >= end || !may_change(service, now).await {
+                return Err(Exit::refused(stays(to, now)));
+            }
+            look_at = clock::now().plus(TRANSFER_PATIENCE);
+        }
+        clock::sleep(LOOK_EVERY).await;
+        now = leader(service).await?;
+    }
+    print::line(format!("Server {} leads.", now.unwrap_or_default()))
+}
+
+/// Whether a server does not follow `leader`, as in an election.
+async fn may_change(service: &Service, leader: Option<u64>) -> bool {
+    let addresses = http::addresses(service).await.unwrap_or_default();
+    let servers = ClusterState::ask(&addresses).await.unwrap_or_default();
+    leader.is_none() || servers.up().any(|(_, status)| status.leader != leader)
+}
+
+async fn leader(service: &Service) -> Result<Option<u64>, Exit> {
+    Ok(http::get(service, "/v1/cluster").await?["leader"].as_u64())
+}
+
+/// The message for a transfer that failed.
+fn stays(to: Option<u64>, now: Option<u64>) -> String {
+    match (now, to) {
+        (None, _) => "there is no leader: try again once a server leads".to_owned(),
+        (Some(now), None) => format!("server {now} still leads: no other server can take over"),
+        (Some(now), Some(to)) => {
+            format!(
+                "server {now} still leads: server {to} can't take over, or did not answer in time"
+            )
+        }
+    }
+}
+
+/// Adds a server, and says how to start it.
+async fn add(path: &str, form: Vec<(&str, &str)>, edit: &Edit) -> Result<(), Exit> {
+    let added = ask("POST", path, form, edit.expect, &edit.service).await?;
+    print_change(&added)?;
+    let id = &added["id"];
+    let before = match added["already"] == true {
+        true => "It was already added. ",
+        false => "",
+    };
+    print::line(format!(
+        "{before}Next: start server {id} with `id = {id}` under [join] in its configuration file, and the cluster's `token_key`."
+    ))
+}
+
+/// Prints each member with its state, and the leader.
+async fn ls(ViewArgs { service, output }: &ViewArgs) -> Result<(), Exit> {
+    let members = http::read_config(service, "/v1/members").await?;
+    if *output == Output::Json {
+        return print::line(members);
+    }
+    let servers = ClusterState::ask(&http::addresses(service).await?).await?;
+    let leader = servers.leader();
+    let state = |member: &Value| {
+        let id = member["id"].as_u64().unwrap_or_default();
+        match servers.is_up(id) {
+            _ if leader == Some(id) => "leads",
+            true => "up",
+            false => "down",
+        }
+    };
+    let row = |member: &Value, state: &str| {
+        let [id, role, next, peer, client, http, location] = member_row(member);
+        let state = state.to_owned();
+        [id, state, role, next, peer, client, http, location]
+    };
+    let [id, role, next, peer, client, http, location] = MEMBER;
+    let head = [id, "STATE", role, next, peer, client, http, location];
+    let [staying, leaving, invitations] =
+        ["members", "leaving", "invitations"].map(|name| list(&members[name]).iter());
+    let staying = staying.map(|member| row(member, state(member)));
+    TablePrinter::new(head).page(staying.chain(leaving.map(|member| row(member, "leaves"))))?;
+    print::lines(invitations.map(invitation_line))
+}
+
+fn invitation_line(invitation: &Value) -> String {
+    let hash: String = text(&invitation["secret_hash"]).chars().take(8).collect();
+    let seconds = invitation["remaining_ms"].as_u64().unwrap_or_default() / 1000;
+    let approve = match invitation["approve"] == true {
+        true => ", needs approval",
+        false => "",
+    };
+    let role = text(&invitation["role"]);
+    format!("invitation {hash}   role {role}{approve}   for {seconds} s")
+}

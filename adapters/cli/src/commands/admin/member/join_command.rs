@@ -1,0 +1,51 @@
+//! The command with which an invited server joins the cluster.
+
+use crate::connect::credentials;
+use crate::output::print::joined;
+use tenure_core::base::values::{Address, Invitation};
+use tenure_server::console::shell_quote;
+
+/// A command for the new machine, with placeholders.
+pub(super) struct JoinLine {
+    pub(super) command: String,
+    /// What the operator writes in place of the placeholders.
+    pub(super) placeholders: &'static str,
+}
+
+/// The invitation with this secret, if the cluster uses TLS.
+pub(super) fn secure_invitation(secret: &str) -> Option<Invitation> {
+    Invitation::parse(secret).filter(|it| credentials::is_authority(it.authority()))
+}
+
+impl JoinLine {
+    /// The command that joins a server to the members with these HTTP addresses. `location` may be
+    /// empty.
+    pub(super) fn new(secret: &str, addresses: &[&str], location: &str) -> Self {
+        const WITH_TLS: &str = "an empty directory for DIR, and its own address for HOST";
+        let is_loopback = |at: &&str| Address::parse(at).is_ok_and(|at| at.is_loopback());
+        let (secret, listen, placeholders) = match secure_invitation(secret) {
+            // On loopback a server without this flag lets every local program do everything.
+            Some(it) if addresses.iter().all(is_loopback) => {
+                (it.to_string(), "HOST:7600 --require-keys", WITH_TLS)
+            }
+            Some(it) => (it.to_string(), "HOST:7600", WITH_TLS),
+            // Without TLS the cluster does not send its token key.
+            None => (
+                secret.to_owned(),
+                "127.0.0.1:PORT --token-key FILE",
+                "an empty directory for DIR, the first of three free ports for PORT, and the cluster's token key for FILE \
+                 (the file that `token_key` names, or token.key in the directory of --data)",
+            ),
+        };
+        let at = joined(addresses, ",");
+        let mut command =
+            format!("tenure serve --join {at} --invite {secret} --data DIR --listen {listen}");
+        if !location.is_empty() {
+            command += &format!(" --location={}", shell_quote::word(location));
+        }
+        Self {
+            command,
+            placeholders,
+        }
+    }
+}

@@ -1,0 +1,141 @@
+//! `member replace ID`: gives the role and the location of a server to a new one.
+
+use super::join_command::JoinLine;
+use super::liveness::is_connected;
+use super::{add, remove};
+use crate::args::Edit;
+use crate::commands::admin::config::{ask, pairs};
+use crate::connect::cluster_status::ClusterState;
+use crate::connect::http;
+use crate::output::exit::{Code, Exit};
+use crate::output::json::text;
+use crate::output::print::{self, list};
+use serde_json::Value;
+
+pub(super) async fn replace(id: u64, edit: &Edit) -> Result<(), Exit> {
+    let form = pairs(&edit.settings)?;
+    let listed = http::get(&edit.service, "/v1/members").await?;
+    let members = list(&listed["members"]);
+    match form.is_empty() {
+        true => by_invitation(id, members, edit).await,
+        false => by_addresses(id, members, form, edit).await,
+    }
+}
+
+/// Adds the server that `form` describes. Server `id` stays a member until that one votes.
+async fn by_addresses<'a>(
+    id: u64,
+    members: &'a [Value],
+    mut form: Vec<(&'a str, &'a str)>,
+    edit: &Edit,
+) -> Result<(), Exit> {
+    let path = format!("/v1/members/{id}:replace");
+    let Some(old) = find(members, id) else {
+        // The cluster recognizes a request that it has carried out before.
+        let added = add(&path, form, edit).await;
+        return added.map_err(|exit| match exit.message.ends_with("(not-found)") {
+            true => Exit::new(Code::Usage, no_server(id, "`tenure member add`")),
+            false => exit,
+        });
+    };
+    let location = text(&old["location"]);
+    if field(&form, "location").is_none() && !location.is_empty() {
+        form.push(("location", location));
+    }
+    if let Some(next) = successor(old) {
+        let is_same = |new: &Value| {
+            let mut names = ["peer", "client", "http", "location"].into_iter();
+            names.all(|name| field(&form, name).unwrap_or_default() == text(&new[name]))
+        };
+        if !find(members, next).is_some_and(is_same) {
+            return Err(under_way(id, next));
+        }
+    }
+    add(&path, form, edit).await
+}
+
+/// Removes server `id`, which must be down, and prints the command that starts its successor.
+async fn by_invitation(id: u64, members: &[Value], edit: &Edit) -> Result<(), Exit> {
+    let service = &edit.service;
+    let old =
+        find(members, id).ok_or_else(|| Exit::refused(no_server(id, "`tenure member invite`")))?;
+    let planned = |it: &Value| Some((it["id"].as_u64()?, successor(it)?));
+    let mut planned = members.iter().filter_map(planned);
+    if let Some((old, next)) = planned.find(|(old, next)| [*old, *next].contains(&id)) {
+        return Err(under_way(old, next));
+    }
+    let addresses = http::addresses(service).await?;
+    let servers = ClusterState::ask(&addresses).await?;
+    check_down((id, text(&old["http"])), &servers, addresses).await?;
+    // The invitation comes first, since it needs the greater permission.
+    let role = old["next"]["become"].as_str().unwrap_or(text(&old["role"]));
+    let form = vec![("role", role)];
+    let invited = ask("POST", "/v1/members:invite", form, edit.expect, service).await?;
+    let secret = text(&invited["secret"]);
+    if let Err(refusal) = remove(id, None, service).await {
+        // If this fails too, the invitation expires without ever being shown.
+        let form = vec![("secret", secret)];
+        drop(ask("POST", "/v1/members:uninvite", form, None, service).await);
+        return Err(refusal);
+    }
+    let is_up = |member: &&Value| member["id"].as_u64().is_some_and(|id| servers.is_up(id));
+    let stay = members.iter().filter(is_up).map(|it| text(&it["http"]));
+    let location = text(&old["location"]);
+    let line = JoinLine::new(secret, &stay.collect::<Vec<_>>(), location);
+    print::line(line.command)?;
+    let in_file = match location.is_empty() {
+        true => "",
+        false => "; the `location` belongs in the file",
+    };
+    eprintln!(
+        "tenure: server {id} is removed. Run this line on the new machine within an hour, with {}. \
+         With a configuration file, keep only --join and --invite, and add --config FILE{in_file}",
+        line.placeholders
+    );
+    Ok(())
+}
+
+/// Refuses a server that runs. `addresses` are those of all servers, for HTTP.
+async fn check_down(
+    (id, http): (u64, &str),
+    servers: &ClusterState,
+    mut addresses: Vec<String>,
+) -> Result<(), Exit> {
+    // A machine that is down would only delay the answer.
+    addresses.retain(|other| other != http);
+    let detail = if servers.is_up(id) {
+        String::new()
+    } else if is_connected(id, &addresses).await? {
+        format!(": other servers receive its messages, although it does not answer at {http}")
+    } else {
+        return Ok(());
+    };
+    Err(Exit::refused(format!(
+        "server {id} is running{detail}. Stop it first; or add the new server with `tenure member invite`, and then run `tenure member remove {id}`"
+    )))
+}
+
+fn find(members: &[Value], id: u64) -> Option<&Value> {
+    members.iter().find(|member| member["id"] == id)
+}
+
+fn field<'a>(form: &[(&str, &'a str)], name: &str) -> Option<&'a str> {
+    form.iter().find(|it| it.0 == name).map(|it| it.1)
+}
+
+/// The server that was added to replace this member, and does not vote yet.
+fn successor(member: &Value) -> Option<u64> {
+    member["next"]["make_room_for"].as_u64()
+}
+
+/// The message for a number that no member has. `command` admits a new server.
+fn no_server(id: u64, command: &str) -> String {
+    format!("there is no server {id}. If it is already removed, {command} admits a new one")
+}
+
+/// The refusal of a second successor. Both would stay in the cluster.
+fn under_way(old: u64, next: u64) -> Exit {
+    Exit::refused(format!(
+        "server {next} was already added to replace server {old}. Start it; or run `tenure member remove {next}`, and then replace server {old} again"
+    ))
+}

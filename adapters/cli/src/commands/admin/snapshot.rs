@@ -1,0 +1,212 @@
+//! `tenure snapshot`: saves a backup of the cluster, and checks one.
+
+use crate::args::{ViewArgs, duration, path};
+use crate::connect::http;
+use crate::output::exit::{Code, Exit};
+use crate::output::print::{Output, joined, line, lines};
+use clap::{Args, Subcommand};
+use rustix::fs::{MemfdFlags, memfd_create};
+use serde_json::json;
+use std::fs::File;
+use std::io::{self, IsTerminal as _, Seek as _, Write as _};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use tenure_server::backup::{Backup, SurvivorError, is_foreign, save_from};
+
+/// What an operator must keep beside a backup.
+const KEEP_THE_KEY: &str = "\
+The token key is not in the backup. Keep it separately: it is token.key in a server's data \
+directory, or the `token_key` file.";
+
+/// What an operator can do if the cluster gives no backup.
+const WITHOUT_MAJORITY: &str = "\
+If a majority of the servers is permanently lost, stop a remaining server, and back up its data with --data DIR";
+
+/// The commands of `snapshot`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum SnapshotCommand {
+    /// Save a backup of the running cluster, or of the data of one stopped server.
+    #[command(after_help = "\
+Examples:
+  tenure snapshot save tenure.backup                          # from the running cluster
+  tenure snapshot save tenure.backup --data /var/lib/tenure   # after the loss of a majority
+  tenure snapshot save - > tenure.backup                      # to standard output
+`tenure serve --restore FILE` starts a new cluster from it.")]
+    Save(SaveArgs),
+    /// Check a backup without a server, and show its contents and what a restore would lose.
+    Status(StatusArgs),
+    /// Correct the date of a backup that was made while a server's clock was ahead.
+    SetAge(SetAgeArgs),
+}
+
+/// The arguments of `snapshot save`.
+#[derive(Debug, Args)]
+pub(crate) struct SaveArgs {
+    /// File for the backup, or - for standard output. An earlier backup is replaced once the new one is checked.
+    #[arg(value_parser = path())]
+    file: PathBuf,
+    /// Read this data directory of a stopped server, instead of asking the cluster.
+    #[arg(long, value_name = "DIR", value_parser = path(), conflicts_with = "root")]
+    data: Option<PathBuf>,
+    #[command(flatten)]
+    view: ViewArgs,
+}
+
+/// The arguments of `snapshot status`.
+#[derive(Debug, Args)]
+pub(crate) struct StatusArgs {
+    /// File of the backup.
+    #[arg(value_parser = path())]
+    file: PathBuf,
+    /// Print text, or JSON.
+    #[arg(short, long, value_enum, ignore_case = true, default_value_t = Output::Table)]
+    output: Output,
+}
+
+/// The arguments of `snapshot set-age`.
+#[derive(Debug, Args)]
+pub(crate) struct SetAgeArgs {
+    /// File of the backup.
+    #[arg(value_parser = path())]
+    file: PathBuf,
+    /// How long ago the backup was made, such as 48h. An overestimate is safe; an underestimate can make fencing tokens repeat.
+    #[arg(value_name = "TIME", value_parser = duration)]
+    age: Duration,
+}
+
+pub(crate) async fn snapshot(command: &SnapshotCommand) -> Result<(), Exit> {
+    match command {
+        SnapshotCommand::Save(args) if args.file == Path::new("-") => {
+            let backup = save_to_stdout(args).await?;
+            let report = report(&backup, args.view.output);
+            report.iter().for_each(|text| eprintln!("{text}"));
+            Ok(())
+        }
+        SnapshotCommand::Save(args) => {
+            let backup = replace(&args.file, async |to| fetch(args, to).await).await?;
+            lines(report(&backup, args.view.output))
+        }
+        SnapshotCommand::Status(args) => {
+            let backup = Backup::read(&args.file).map_err(Exit::refused)?;
+            lines(report(&backup, args.output))
+        }
+        SnapshotCommand::SetAge(SetAgeArgs { file, age }) => {
+            let old = Backup::read(file).map_err(Exit::refused)?;
+            let backup = replace(file, async |to| Ok(old.copy_with_age(*age, to))).await?;
+            line(format!("taken {}", backup.taken()))
+        }
+    }
+}
+
+/// Writes a backup into the empty file `to`. The inner error is that of the file.
+async fn fetch(args: &SaveArgs, to: &mut File) -> Result<io::Result<()>, Exit> {
+    let Some(data) = &args.data else {
+        let saved = http::download(&args.view.service, "/v1/snapshot", to);
+        return saved.await.map_err(with_way_out);
+    };
+    match save_from(data, to) {
+        Ok(warning) => {
+            warn(warning);
+            Ok(Ok(()))
+        }
+        Err(SurvivorError::Io(error)) => Ok(Err(error)),
+        Err(error @ SurvivorError::Empty(_)) => Err(Exit::config(error)),
+        Err(error @ (SurvivorError::InUse(_) | SurvivorError::Denied(_))) => {
+            Err(Exit::system(error))
+        }
+        Err(error @ SurvivorError::Data(_)) => Err(Exit::new(Code::Stopped, error)),
+    }
+}
+
+/// Makes `file` the backup that `write` writes. It gets its name when it is checked and durable, so a
+/// failure leaves the last backup whole.
+async fn replace(
+    file: &Path,
+    write: impl AsyncFnOnce(&mut File) -> Result<io::Result<()>, Exit>,
+) -> Result<Backup, Exit> {
+    let failed = Exit::about(Code::System, file.display());
+    // A rename would replace a device such as /dev/null, a pipe, or a link such as /dev/stdout.
+    let old = file.symlink_metadata().ok();
+    if old.as_ref().is_some_and(|old| !old.is_file()) {
+        let message = format!("{}: expected the name of a regular file", file.display());
+        return Err(Exit::usage(message));
+    }
+    if old.is_some() && is_foreign(file).map_err(&failed)? {
+        let message = format!("{} is not a backup, and is not replaced", file.display());
+        return Err(Exit::usage(message));
+    }
+    let folder = file.parent().filter(|folder| *folder != Path::new(""));
+    let folder = folder.unwrap_or(Path::new("."));
+    let mut unfinished = tempfile::NamedTempFile::new_in(folder).map_err(&failed)?;
+    write(unfinished.as_file_mut()).await?.map_err(&failed)?;
+    unfinished.as_file().sync_all().map_err(&failed)?;
+    let backup = Backup::read_open(unfinished.as_file(), file).map_err(Exit::refused)?;
+    unfinished
+        .persist(file)
+        .map_err(|kept| failed(kept.error))?;
+    let synced = File::open(folder).and_then(|folder| folder.sync_all());
+    synced.map(|()| backup).map_err(failed)
+}
+
+/// Writes a backup to standard output once it is checked. Until then it is in memory, since a
+/// container may have no folder to write to.
+async fn save_to_stdout(args: &SaveArgs) -> Result<Backup, Exit> {
+    let mut out = io::stdout();
+    if out.is_terminal() {
+        let what = "standard output is a terminal: redirect it to a file, and leave out -t of `kubectl exec`";
+        return Err(Exit::usage(what));
+    }
+    let memory = memfd_create("backup", MemfdFlags::CLOEXEC).map_err(io::Error::from)?;
+    let mut memory = File::from(memory);
+    fetch(args, &mut memory).await??;
+    let backup = Backup::read_open(&memory, &args.file).map_err(Exit::refused)?;
+    memory.rewind()?;
+    let written = io::copy(&mut memory, &mut out).and_then(|_| out.flush());
+    written.map_err(Exit::about(Code::System, "standard output"))?;
+    Ok(backup)
+}
+
+fn warn(warning: Option<String>) {
+    if let Some(warning) = warning {
+        eprintln!("tenure: warning: {warning}");
+    }
+}
+
+/// Adds advice to the error of servers that run, but can't serve.
+fn with_way_out(mut exit: Exit) -> Exit {
+    if exit.code == Code::NoService && exit.has_reason {
+        exit.message += &format!(". {WITHOUT_MAJORITY}");
+    }
+    exit
+}
+
+/// The lines that describe a backup. Warns of a date that would prevent its restore.
+fn report(backup: &Backup, output: Output) -> Vec<String> {
+    warn(backup.clock_warning());
+    let (cluster, index) = (backup.header().cluster, backup.header().id.slot);
+    let (taken, fence, losses) = (backup.taken(), backup.highest_fence(), backup.losses());
+    if output == Output::Json {
+        let mut shown = json!({
+            "cluster": cluster.to_string(),
+            "taken": taken,
+            "index": index.get(),
+            "fence": fence.get(),
+            "losses": losses,
+        });
+        for (kind, count) in backup.counts() {
+            shown[kind] = count.into();
+        }
+        return vec![shown.to_string()];
+    }
+    let counts = backup
+        .counts()
+        .map(|(kind, count)| format!("{kind} {count}"));
+    let mut report = vec![
+        format!("cluster {cluster}   taken {taken}   index {index}   fence {fence}"),
+        joined(counts, "   "),
+        "After a restore:".to_owned(),
+    ];
+    report.extend(losses.iter().map(|loss| format!("  {loss}")));
+    report.push(KEEP_THE_KEY.to_owned());
+    report
+}

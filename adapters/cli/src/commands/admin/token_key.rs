@@ -1,0 +1,216 @@
+//! `tenure token-key`: creates the secret that the servers of a cluster share, and replaces it while
+//! they run.
+
+use crate::args::{Service, path};
+use crate::connect::cluster_status::{ClusterState, ReportedStatus};
+use crate::connect::http;
+use crate::output::exit::Exit;
+use crate::output::print::{self, list};
+use crate::output::suggested_commands;
+use clap::Args;
+use serde_json::Value;
+use std::path::{Path, PathBuf};
+use tenure_server::token_key::{self, RotationStep};
+
+/// Words that other commands take as verbs. A user who types one does not mean a file.
+const VERBS: [&str; 11] = [
+    "add", "create", "drop", "help", "list", "ls", "remove", "rm", "rotate", "show", "swap",
+];
+
+/// The arguments of `tenure token-key`.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+To rotate the key of a running cluster, run these steps, and copy FILE to every server after each:
+  tenure token-key --add FILE
+  tenure token-key --swap FILE     then give each client a new API key (tenure user key USER),
+                                   and a new copy of /ca.crt if it uses one
+  tenure token-key --drop FILE     old API keys stop working
+`tenure doctor` shows the current step, and which servers lack the newest file.
+Servers read a changed file within 20 seconds. If only the file is mounted into a container, restart
+the container. Clients stay connected and keep their locks. Repeating a step is safe.
+If the key has leaked, do not rotate it, because it gives full access until --drop. Instead, stop
+all servers, create a new file, copy it to all of them, and start them.")]
+pub(crate) struct TokenKeyArgs {
+    /// File of the token key. Without --add, --swap or --drop, it is created. Any program that can read it has full access.
+    #[arg(value_parser = path())]
+    file: PathBuf,
+    /// Add a new key, and accept both.
+    #[arg(long, group = "step")]
+    add: bool,
+    /// Sign with the new key. All servers must accept it already.
+    #[arg(long, group = "step")]
+    swap: bool,
+    /// Remove the old key. No lock or session may need it, and each user needs a new API key.
+    #[arg(long, group = "step")]
+    drop: bool,
+    /// Skip the checks before a step. Clients may lose their locks, and need new API keys.
+    #[arg(long, requires = "step")]
+    lose_locks: bool,
+    #[command(flatten)]
+    service: Service,
+}
+
+pub(crate) async fn token_key(words: &TokenKeyArgs) -> Result<(), Exit> {
+    let step = match (words.add, words.swap, words.drop) {
+        (true, ..) => RotationStep::Add,
+        (_, true, _) => RotationStep::Swap,
+        (.., true) => RotationStep::Drop,
+        _ => return create(&words.file),
+    };
+    let next = step.check(&words.file).map_err(Exit::config)?;
+    if let Some(name) = next.as_ref().filter(|_| !words.lose_locks) {
+        are_ready(step, name, &words.service).await?;
+    }
+    step.take(&words.file).map_err(Exit::config)?;
+    print::line(suggested_commands::complete(done(step, next.is_some())))
+}
+
+fn create(file: &Path) -> Result<(), Exit> {
+    if let Some(verb) = file.to_str().filter(|word| VERBS.contains(word)) {
+        return Err(Exit::usage(format!(
+            "token-key has no subcommand `{verb}`: see `tenure token-key --help`. To create a key in a file of that name, write ./{verb}"
+        )));
+    }
+    token_key::make(file).map_err(Exit::config)?;
+    let file = file.display().to_string();
+    let file = print::text(&file);
+    eprintln!("tenure: created a token key in {file}. Keep it secret: it gives full access");
+    Ok(())
+}
+
+/// What happened, and what is next.
+const fn done(step: RotationStep, has_changed: bool) -> &'static str {
+    match step {
+        RotationStep::Add | RotationStep::Swap if !has_changed => {
+            "This step was already applied to the file. `tenure doctor` names the servers that lack the newest file"
+        }
+        RotationStep::Drop if !has_changed => {
+            "The file has only one key, so nothing changed. `tenure doctor` names the servers that lack the newest file"
+        }
+        RotationStep::Add => {
+            "The file has a new key. Copy it to every server, and then run this command with --swap"
+        }
+        RotationStep::Swap => {
+            "The new key signs. Copy the file to every server, and wait 20 seconds. Give all clients new API keys, \
+             and a new copy of /ca.crt if they use one. Then run this command with --drop"
+        }
+        RotationStep::Drop => {
+            "The old key is gone, and old API keys stop working. Copy the file to every server."
+        }
+    }
+}
+
+/// Checks that no client would lose a lock by this step. `name` is the ID of the keys in the file.
+async fn are_ready(step: RotationStep, name: &str, service: &Service) -> Result<(), Exit> {
+    let refused = |why: String| {
+        let risk = "--lose-locks skips this check, and clients may lose their locks";
+        Exit::refused(format!("the key was not changed: {why}. {risk}"))
+    };
+    let unasked = |exit: Exit| refused(format!("the servers can't be reached ({})", exit.message));
+    let asked = async { ClusterState::ask(&http::addresses(service).await?).await };
+    let servers = match asked.await {
+        Ok(servers) => servers,
+        // A further key does no harm, and the next step asks again.
+        Err(_) if step == RotationStep::Add => return Ok(()),
+        Err(exit) => return Err(unasked(exit)),
+    };
+    if let Some((server, why)) = servers.down().next().filter(|_| step != RotationStep::Add) {
+        let why = format!("server {} can't be reached ({why})", server.id);
+        return Err(refused(why));
+    }
+    let needs = |(id, status)| needs(step, name, id, status);
+    if let Some(why) = servers.up().find_map(needs) {
+        return Err(refused(why));
+    }
+    if step == RotationStep::Drop {
+        let users = http::get(service, "/v1/users").await.map_err(unasked)?;
+        let users = old_users(&users);
+        if !users.is_empty() {
+            let why = format!("these users need new API keys: {}", users.join(", "));
+            return Err(refused(why));
+        }
+    }
+    Ok(())
+}
+
+/// Why a server is not ready for this step.
+fn needs(step: RotationStep, name: &str, id: u64, status: &ReportedStatus) -> Option<String> {
+    if status.token_key != name {
+        return Some(format!(
+            "server {id} has another token key: copy the newer file to the other server, and wait 20 seconds. \
+             If only the file is mounted into a container, restart the container"
+        ));
+    }
+    match status.older_tokens {
+        _ if step != RotationStep::Drop => None,
+        Some(0) => None,
+        Some(count) => Some(format!(
+            "server {id} has locks and sessions from before the new key: {count}"
+        )),
+        None => Some(format!(
+            "server {id} does not know yet that all servers sign with the new key: try again in 20 seconds"
+        )),
+    }
+}
+
+/// The users who have API keys, but none that names the new authority.
+fn old_users(users: &Value) -> Vec<&str> {
+    let users = list(&users["users"]).iter();
+    let users = users.filter(|user| {
+        let keys = list(&user["api_keys"]).iter();
+        let mut valid = keys.filter(|key| key["remaining_ms"] != 0).peekable();
+        valid.peek().is_some() && valid.all(|key| key["old"] == true)
+    });
+    users.filter_map(|user| user["user"].as_str()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{done, needs, old_users};
+    use crate::connect::cluster_status::ReportedStatus;
+    use serde_json::json;
+    use tenure_server::token_key::RotationStep;
+
+    #[test]
+    fn a_key_is_dropped_only_when_no_lock_needs_it() {
+        let status = |token_key: &str, older_tokens: Option<u64>| {
+            let status = json!({ "token_key": token_key, "older_tokens": older_tokens });
+            serde_json::from_value::<ReportedStatus>(status).expect("it is one")
+        };
+        let why = |step, status| needs(step, "new+old", 3, &status).unwrap_or_default();
+        for step in [RotationStep::Swap, RotationStep::Drop] {
+            let other = why(step, status("old+new", Some(0)));
+            assert!(
+                other.starts_with("server 3 has another token key"),
+                "{other}"
+            );
+        }
+        assert_eq!(why(RotationStep::Swap, status("new+old", None)), "");
+        assert_eq!(why(RotationStep::Drop, status("new+old", Some(0))), "");
+        assert!(
+            why(RotationStep::Drop, status("new+old", Some(2)))
+                .ends_with("from before the new key: 2")
+        );
+        assert!(why(RotationStep::Drop, status("new+old", None)).contains("all servers sign"));
+    }
+
+    #[test]
+    fn users_without_a_new_key_are_named() {
+        let keys =
+            |old: bool, remaining_ms: u64| json!([{ "old": old, "remaining_ms": remaining_ms }]);
+        let users = json!({ "users": [
+            { "user": "ann", "api_keys": keys(true, 7) },
+            { "user": "bob", "api_keys": keys(false, 7) },
+            { "user": "cid", "api_keys": keys(true, 0) },
+            { "user": "dan", "api_keys": [{ "old": true }, { "old": false }] },
+            { "user": "ops*", "api_keys": [] },
+        ]});
+        assert_eq!(old_users(&users), ["ann"]);
+    }
+
+    #[test]
+    fn a_key_is_gone_only_if_there_was_one() {
+        assert!(done(RotationStep::Drop, true).contains("is gone"));
+        assert!(done(RotationStep::Drop, false).contains("nothing changed"));
+    }
+}

@@ -1,0 +1,198 @@
+//! `top`: the state of the servers, the deepest work queues, and the locks for which most clients
+//! wait, updated until the user quits.
+
+use crate::args::Service;
+use crate::connect::client::service;
+use crate::connect::cluster_status::ClusterState;
+use crate::connect::{credentials, http};
+use crate::output::exit::{Code, Exit};
+use crate::output::print::{self, list};
+use clap::Args;
+use render::{ClusterSample, LockRow, Picture};
+use screen::{Screen, UserAction};
+use std::io::{self, IsTerminal as _};
+use std::pin::pin;
+use std::time::Duration;
+use tenure_client::{Client, Paging, QueueView};
+use tenure_core::base::limits::PAGE_MAX;
+use tenure_rt::signal::StopSignals;
+use tenure_rt::{clock, select};
+
+mod render;
+mod screen;
+
+/// The time between updates. For each update a server walks over all its locks, in slices.
+const EVERY: Duration = Duration::from_secs(2);
+/// The time over which `--once` measures a rate.
+const RATE_OVER: Duration = Duration::from_millis(500);
+/// How long a server may take to list the locks.
+const PATIENCE: Duration = Duration::from_secs(2);
+/// The number of lines if the output is not a terminal.
+const LINES: u16 = 24;
+
+/// The arguments of `top`.
+#[derive(Debug, Args)]
+#[command(
+    after_help = "Keys: w, l and h sort by the number of waiting clients, the longest wait and the longest holder; q quits."
+)]
+pub(crate) struct Top {
+    /// Print the table once, and exit. This is the default if the output is not a terminal.
+    #[arg(long)]
+    once: bool,
+    #[command(flatten)]
+    service: Service,
+}
+
+pub(crate) async fn top(top: &Top) -> Result<(), Exit> {
+    let addresses = http::addresses(&top.service).await?;
+    let until = clock::now().plus(top.service.patience());
+    let looker = Looker {
+        addresses: http::responsive_first(credentials::dialer(), &addresses, until).await,
+        is_behind_balancer: None,
+        may_read_servers: true,
+        locks: http::in_zone(&top.service, "locks"),
+        client: service(&top.service)?,
+    };
+    if top.once || !io::stdout().is_terminal() {
+        return once(looker).await;
+    }
+    let watched = watch(looker).await;
+    watched.map_err(Exit::about(Code::System, "the terminal"))
+}
+
+async fn once(mut looker: Looker) -> Result<(), Exit> {
+    let size = io::stdout().is_terminal().then(screen::size);
+    let (width, lines) = (size.map(|size| size.0), size.map_or(LINES, |size| size.1));
+    let mut picture = Picture::default();
+    picture.take(looker.look(lines).await);
+    clock::sleep(RATE_OVER).await;
+    picture.take(looker.look(lines).await);
+    if let Some(problem) = picture.problem.take() {
+        return Err(problem);
+    }
+    print::lines(picture.lines(width, lines.into()))
+}
+
+/// Updates the screen after news, a key, or a change of its size.
+async fn watch(looker: Looker) -> io::Result<()> {
+    let mut stop = StopSignals::listen()?;
+    let mut screen = Screen::open()?;
+    let mut picture = Picture::default();
+    let mut looking = pin!(look_after(Duration::ZERO, looker));
+    loop {
+        let (width, height) = screen::size();
+        let mut lines = picture.lines(Some(width), height.saturating_sub(1).into());
+        lines.resize(height.saturating_sub(1).into(), String::new());
+        lines.push(picture.keys(width));
+        screen.draw(&lines)?;
+        select! { biased;
+            () = stop.asked() => return Ok(()),
+            event = screen.event() => match event {
+                Some(UserAction::Sort(sort)) => picture.sort = sort,
+                Some(UserAction::Drawn) => {}
+                Some(UserAction::Quit) | None => return Ok(()),
+            },
+            (looker, seen) = &mut looking => {
+                picture.take(seen);
+                looking.set(look_after(EVERY, looker));
+            }
+        }
+    }
+}
+
+async fn look_after(pause: Duration, mut looker: Looker) -> (Looker, Result<ClusterSample, Exit>) {
+    clock::sleep(pause).await;
+    let seen = looker.look(screen::size().1).await;
+    (looker, seen)
+}
+
+/// Reads the state from the servers.
+struct Looker {
+    /// The HTTP addresses of the servers, the best informed first.
+    addresses: Vec<String>,
+    /// Whether the first address that answered is not a server's own. `None` before the first look.
+    is_behind_balancer: Option<bool>,
+    /// False after a refusal. The servers log each one, so the request is not repeated.
+    may_read_servers: bool,
+    /// The path of the zone's locks.
+    locks: String,
+    client: Client,
+}
+
+impl Looker {
+    /// Reads the state of the servers, and as many locks as fit on this many lines.
+    async fn look(&mut self, lines: u16) -> Result<ClusterSample, Exit> {
+        let servers = self.servers().await?;
+        let when = clock::now();
+        let limit = usize::from(lines).clamp(1, PAGE_MAX);
+        // Without a leader, one server reports its last known state, with the times as of then.
+        let stale = servers.as_ref().is_some_and(|it| it.leader().is_none());
+        let locks = &self.locks;
+        let query = format!("{locks}?sort=waiting%28%29&limit={limit}&stale={stale}");
+        let get = async |query: &str| http::get_at(&self.addresses, PATIENCE, query).await;
+        let page = match get(&format!("{query}&reserved=true")).await {
+            // Servers of version 0.1 do not know this parameter.
+            Err(exit) if exit.code == Code::Usage => get(&query).await?,
+            page => page?,
+        };
+        let locks = list(&page["locks"]).iter();
+        Ok(ClusterSample {
+            locks: locks.map(LockRow::of).collect(),
+            queues: if stale {
+                Vec::new()
+            } else {
+                self.queues().await
+            },
+            servers,
+            when,
+        })
+    }
+
+    /// The state of the servers. `None` if the user may not read it.
+    async fn servers(&mut self) -> Result<Option<ClusterState>, Exit> {
+        if !self.may_read_servers {
+            return Ok(None);
+        }
+        match ClusterState::ask(&self.addresses).await {
+            Ok(servers) => {
+                self.prefer(&servers);
+                Ok(Some(servers))
+            }
+            Err(exit) if exit.code == Code::NotPermitted => {
+                self.may_read_servers = false;
+                Ok(None)
+            }
+            Err(exit) => Err(exit),
+        }
+    }
+
+    /// The work queues, the deepest first. Empty if no server lists them, since servers of an
+    /// earlier version have none.
+    async fn queues(&self) -> Vec<QueueView> {
+        let seen = clock::timeout(PATIENCE, self.client.list_queues(Paging::default())).await;
+        let seen = seen.and_then(Result::ok);
+        let mut queues = seen.map_or_else(Vec::new, |seen| seen.value.rows);
+        queues.sort_by_key(|queue| std::cmp::Reverse(queue.depth));
+        queues
+    }
+
+    /// Sorts the servers: the leader first, then by what they have applied, and unreachable ones
+    /// last. Behind a load balancer, their own addresses are left out.
+    fn prefer(&mut self, servers: &ClusterState) {
+        let is_own = |at: &String| servers.servers.iter().any(|server| server.http == *at);
+        let is_first_own = self.addresses.first().is_some_and(is_own);
+        if *self.is_behind_balancer.get_or_insert(!is_first_own) && !is_first_own {
+            return self.addresses.retain(|at| !is_own(at));
+        }
+        let leader = servers.leader();
+        let mut all: Vec<_> = servers.servers.iter().collect();
+        all.sort_by_key(|server| {
+            let applied = server.status.as_ref().map(|status| status.applied);
+            let leads = applied.is_some() && Some(server.id) == leader;
+            std::cmp::Reverse((leads, applied))
+        });
+        if !all.is_empty() {
+            self.addresses = all.iter().map(|server| server.http.clone()).collect();
+        }
+    }
+}

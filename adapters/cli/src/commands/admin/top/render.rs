@@ -1,0 +1,262 @@
+//! The output of `top`.
+
+use crate::commands::paged_list::ListRow;
+use crate::connect::cluster_status::{ClusterState, ReportedStatus};
+use crate::output::exit::Exit;
+use crate::output::print::{age, joined, list, lock_word, text, word};
+use crate::output::table::{TablePrinter, Tone, cut, paint};
+use serde_json::Value;
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use tenure_client::{Key, QueueView};
+use tenure_core::base::time::HostTime;
+use tenure_core::protocol::key::{KeyKind, LIMIT_NAME};
+
+/// How many holders are named that keep other clients waiting.
+const BLOCKERS_SHOWN: usize = 3;
+
+/// The order of the locks. The servers always choose the locks with the longest queues.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub(super) enum Sort {
+    /// By the number of waiting clients.
+    #[default]
+    Waiting,
+    /// By the longest wait.
+    Longest,
+    /// By how long the lock has been held.
+    Held,
+}
+
+/// The state that the servers reported at one time.
+pub(super) struct ClusterSample {
+    /// `None` if the user may not read it.
+    pub(super) servers: Option<ClusterState>,
+    pub(super) locks: Vec<LockRow>,
+    pub(super) queues: Vec<QueueView>,
+    pub(super) when: HostTime,
+}
+
+/// A lock with its holder and its waiting clients.
+#[derive(Debug)]
+pub(super) struct LockRow {
+    name: String,
+    waiting: u64,
+    /// The longest wait.
+    longest_ms: Option<u64>,
+    held_ms: Option<u64>,
+    left_ms: Option<u64>,
+    /// The holder that keeps the others waiting: the first one, or during a lock delay the one that
+    /// lost the lock. Empty while the lock goes to the next client.
+    holder: String,
+    /// The number of further holders.
+    others: usize,
+}
+
+impl LockRow {
+    pub(super) fn of(lock: &Value) -> Self {
+        let waiters = list(&lock["waiters"]).iter();
+        let (holder, lost) = (&lock["holders"][0], &lock["lost"][0]);
+        let name = match (holder.is_object(), lost.is_object()) {
+            (false, true) => format!("{} (lock delay)", word(&lost["holder"])),
+            _ => word(&holder["holder"]),
+        };
+        let left_ms = holder["remaining_ms"].as_u64();
+        Self {
+            name: lock_word(&lock["lock"]),
+            waiting: lock["waiting"].as_u64().unwrap_or_default(),
+            longest_ms: waiters.filter_map(|one| one["waiting_ms"].as_u64()).max(),
+            held_ms: holder["held_ms"].as_u64(),
+            left_ms: left_ms.or(lost["lock_delay_remaining_ms"].as_u64()),
+            holder: name,
+            others: list(&lock["holders"]).len().saturating_sub(1),
+        }
+    }
+
+    /// What the waiting clients wait for: a limit, an item or the holder.
+    fn blocker(&self) -> String {
+        let Ok(key) = Key::from_text(&self.name) else {
+            return self.holder.clone();
+        };
+        let limit = key.pairs().into_iter().find(|(name, _)| name == LIMIT_NAME);
+        match limit {
+            Some((_, tenure_client::Value::String(limit))) => format!("limit {}", text(limit)),
+            _ if key.kind() == KeyKind::Workers => format!("items of {}", key.queue()),
+            _ => self.holder.clone(),
+        }
+    }
+
+    fn row(&self) -> [String; 6] {
+        let holder = match self.others {
+            0 => self.holder.clone(),
+            others => format!("{} and {others} more", self.holder),
+        };
+        [
+            self.waiting.to_string(),
+            age(self.longest_ms),
+            age(self.held_ms),
+            age(self.left_ms),
+            self.name.clone(),
+            holder,
+        ]
+    }
+}
+
+/// The last known state, and how to show it.
+#[derive(Default)]
+pub(super) struct Picture {
+    before: Option<ClusterSample>,
+    now: Option<ClusterSample>,
+    /// Why there is no newer state.
+    pub(super) problem: Option<Exit>,
+    pub(super) sort: Sort,
+}
+
+impl Picture {
+    pub(super) fn take(&mut self, seen: Result<ClusterSample, Exit>) {
+        match seen {
+            Ok(seen) => {
+                self.before = self.now.replace(seen);
+                self.problem = None;
+            }
+            Err(problem) => self.problem = Some(problem),
+        }
+    }
+
+    /// The output, with at most `count` lines, each cut at `width`.
+    pub(super) fn lines(&self, width: Option<u16>, count: usize) -> Vec<String> {
+        let width = width.map(usize::from);
+        let fit = |text: &str, tone| {
+            let text = width.map_or_else(|| text.to_owned(), |width| cut(text, width));
+            paint(&text, tone)
+        };
+        let mut lines = Vec::new();
+        if let Some(problem) = &self.problem {
+            lines.push(fit(&format!("not up to date: {problem}"), Tone::Bad));
+        }
+        let Some(seen) = &self.now else {
+            lines.truncate(count);
+            return lines;
+        };
+        if let Some(servers) = &seen.servers {
+            let (second, tone) = match troubles(servers) {
+                none if none.is_empty() => (disks(servers), Tone::Good),
+                troubles => (troubles, Tone::Bad),
+            };
+            lines.push(fit(&self.cluster(servers, seen), tone));
+            lines.push(fit(&second, Tone::Plain));
+        } else {
+            let hint = "the servers are not shown: that needs the permission `read *` in all zones";
+            lines.push(fit(hint, Tone::Plain));
+        }
+        // All servers report the same numbers, except those that are behind.
+        let servers = seen.servers.as_ref();
+        let waiting = servers.map_or(0, |servers| servers.most(|status| status.tickets));
+        lines.push(fit(&blockers(&seen.locks, waiting), Tone::Plain));
+        lines.push(String::new());
+        // Most of the lines are for locks.
+        let queues = seen.queues.iter().take(count / 5).map(QueueView::cells);
+        let queues: Vec<_> = queues.collect();
+        if !queues.is_empty() {
+            lines.extend(TablePrinter::within(QueueView::HEAD, width).rows(&queues));
+            lines.push(String::new());
+        }
+        let mut table =
+            TablePrinter::within(["WAIT", "LONGEST", "HELD", "LEFT", "LOCK", "HOLDER"], width);
+        let room = count.saturating_sub(lines.len() + 1);
+        let mut locks: Vec<_> = seen.locks.iter().collect();
+        match self.sort {
+            Sort::Waiting => {} // as the server has them
+            Sort::Longest => locks.sort_by_key(|lock| Reverse(lock.longest_ms)),
+            Sort::Held => locks.sort_by_key(|lock| Reverse(lock.held_ms)),
+        }
+        let rows: Vec<_> = locks.into_iter().take(room).map(LockRow::row).collect();
+        lines.extend(table.rows(&rows));
+        lines.truncate(count);
+        lines
+    }
+
+    pub(super) fn keys(&self, width: u16) -> String {
+        let key = |sort, name: &str| match sort == self.sort {
+            true => format!("[{name}]"),
+            false => format!(" {name} "),
+        };
+        let waiting = key(Sort::Waiting, "w: most waiting");
+        let longest = key(Sort::Longest, "l: longest wait");
+        let held = key(Sort::Held, "h: held longest");
+        let keys = format!("{waiting} {longest} {held}  q: quit");
+        paint(&cut(&keys, width.into()), Tone::Head)
+    }
+
+    /// The leader, the number of running servers, and the load.
+    fn cluster(&self, servers: &ClusterState, seen: &ClusterSample) -> String {
+        let leads = servers.leader().map_or_else(
+            || "NO LEADER: last known state".to_owned(),
+            |leader| format!("server {leader} leads"),
+        );
+        let (up, all) = (servers.up().count(), servers.servers.len());
+        let rate = self.before.as_ref().and_then(|before| rate(before, seen));
+        let rate = rate.map_or_else(String::new, |rate| format!("   {rate:.0} changes/s"));
+        format!(
+            "{leads}, {up} of {all} up{rate}   {} locks   {} waiting   {} sessions",
+            servers.most(|status| status.locks),
+            servers.most(|status| status.tickets),
+            servers.most(|status| status.sessions)
+        )
+    }
+}
+
+/// Changes of locks per second, as counted by a server that answered both times.
+fn rate(before: &ClusterSample, now: &ClusterSample) -> Option<f64> {
+    let since = |(id, now): (u64, &ReportedStatus)| {
+        let mut before = before.servers.as_ref()?.up();
+        let (_, before) = before.find(|(before, _)| *before == id)?;
+        now.lock_changes.checked_sub(before.lock_changes)
+    };
+    let changes = now.servers.as_ref()?.up().filter_map(since).max()?;
+    let seconds = now.when.since(before.when).as_secs_f64();
+    (seconds > 0.0).then(|| changes as f64 / seconds)
+}
+
+/// Problems of single servers. `tenure doctor` tells more.
+fn troubles(servers: &ClusterState) -> String {
+    let down = servers.down();
+    let down = down.map(|(server, why)| format!("server {} is down: {why}", server.id));
+    let lost = servers.up().filter(|(_, status)| status.leader.is_none());
+    let lost = lost.map(|(id, _)| format!("server {id} knows no leader"));
+    let full = servers.up().filter(|(_, status)| status.disk.full);
+    let full = full.map(|(id, _)| format!("the disk of server {id} is full"));
+    text(joined(down.chain(lost).chain(full), "; "))
+}
+
+/// The speed and the free space of the disks: every change waits for a sync.
+fn disks(servers: &ClusterState) -> String {
+    let free = servers.up().map(|(_, status)| status.disk.free_bytes).min();
+    let (slowest, free) = (servers.slowest_sync_ms(), free.unwrap_or_default() >> 30);
+    format!("disks: {slowest:.1} ms a sync, {free} GiB free")
+}
+
+/// The holders that keep most clients waiting. `waiting` is the number of waiting clients in all
+/// zones.
+fn blockers(locks: &[LockRow], waiting: u64) -> String {
+    let mut by = BTreeMap::<String, u64>::new();
+    for lock in locks.iter().filter(|lock| lock.waiting > 0) {
+        *by.entry(lock.blocker()).or_default() += lock.waiting;
+    }
+    let handed_on = by
+        .remove("")
+        .map(|waiting| format!("{waiting} for reserved locks"));
+    let mut by: Vec<_> = by.into_iter().collect();
+    by.sort_by_key(|(_, waiting)| Reverse(*waiting));
+    let each = by.iter().take(BLOCKERS_SHOWN);
+    let each = each.map(|(holder, waiting)| format!("{waiting} for {holder}"));
+    let more = (by.len() > BLOCKERS_SHOWN).then(|| "…".to_owned());
+    let all: Vec<_> = each.chain(more).chain(handed_on).collect();
+    match (all.is_empty(), waiting) {
+        (false, _) => format!("waiting clients: {}", all.join(", ")),
+        (true, 0) => "no client waits".to_owned(),
+        (true, waiting) => format!("{waiting} clients wait in other zones (--zone)"),
+    }
+}
+
+#[cfg(test)]
+mod tests;

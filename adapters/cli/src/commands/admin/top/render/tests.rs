@@ -1,0 +1,44 @@
+use super::{ClusterSample, LockRow, Picture, blockers};
+use crate::connect::cluster_status::ClusterState;
+use serde_json::{Value, json};
+use tenure_core::base::time::HostTime;
+
+fn told(locks: &[Value], waiting: u64) -> String {
+    let locks: Vec<_> = locks.iter().map(LockRow::of).collect();
+    blockers(&locks, waiting)
+}
+
+#[test]
+fn waiters_are_shown_with_their_blockers() {
+    let held = json!({ "lock": "a", "waiting": 2, "holders": [{ "holder": "cron" }] });
+    let lost = json!({ "holder": "dead", "lock_delay_remaining_ms": 9_000 });
+    let delayed = json!({ "lock": "b", "waiting": 1, "holders": [], "lost": [lost] });
+    let kept = json!({ "lock": "c", "waiting": 1, "holders": [] });
+    assert_eq!(
+        told(&[held, delayed, kept], 4),
+        "waiting clients: 2 for cron, 1 for dead (lock delay), 1 for reserved locks"
+    );
+    assert_eq!(told(&[], 3), "3 clients wait in other zones (--zone)");
+    assert_eq!(told(&[], 0), "no client waits");
+}
+
+/// Entries without changes of locks do not count.
+#[test]
+fn changes_are_those_of_locks() {
+    let seen = |at_s: u64, changes: u64| {
+        let status = json!({ "id": 1, "leader": 1, "decided": 50 * at_s, "lock_changes": changes });
+        let servers = json!({ "servers": [{ "id": 1, "status": status }] });
+        ClusterSample {
+            servers: Some(serde_json::from_value::<ClusterState>(servers).expect("it is one")),
+            locks: Vec::new(),
+            queues: Vec::new(),
+            when: HostTime::from_nanos(at_s * 1_000_000_000),
+        }
+    };
+    let mut picture = Picture::default();
+    picture.take(Ok(seen(1, 100)));
+    picture.take(Ok(seen(3, 100)));
+    assert!(picture.lines(None, 9)[0].contains(" 0 changes/s"));
+    picture.take(Ok(seen(5, 124)));
+    assert!(picture.lines(None, 9)[0].contains(" 12 changes/s"));
+}

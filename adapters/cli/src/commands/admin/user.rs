@@ -1,0 +1,273 @@
+//! `user`: manages users, their API keys and their permissions.
+
+use crate::args::{Service, ViewArgs, duration};
+use crate::commands::admin::config::{ask, change_text, print_change, read};
+use crate::connect::http::{self, escaped};
+use crate::output::exit::{Code, Exit};
+use crate::output::json::text;
+use crate::output::print;
+use clap::{Args, Subcommand};
+use serde_json::Value;
+use std::fs::{self, OpenOptions};
+use std::io::Write as _;
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use tenure_server::console::shell_quote;
+
+pub(crate) use explain::explain;
+pub(crate) use list::whoami;
+
+mod explain;
+mod list;
+
+/// The subcommands of `user`.
+#[derive(Debug, Subcommand)]
+#[command(after_help = "\
+Permissions:
+  read LOCKS    see these locks
+  lock LOCKS    also take them
+  force LOCKS   see them, and take them from their holders
+  admin         everything, in all zones
+LOCKS is a name, or a prefix followed by `*`. A permission applies in the zone of --zone; '*' means all zones.
+
+Examples:
+  tenure user add ci --allow 'lock deploy/*' --allow 'read *'
+  tenure user allow ci 'lock deploy/*' --max-locks 100   # repeat a permission to change its limits")]
+pub(crate) enum UserCommand {
+    /// List the users and their permissions.
+    Ls(ViewArgs),
+    /// Add a user, and print the API key. The key is shown only once.
+    Add {
+        /// Name of the user.
+        #[arg(value_name = "USER")]
+        name: String,
+        /// Permission for the user, such as 'lock deploy/*'. May be repeated.
+        #[arg(long, value_name = "PERMISSION")]
+        allow: Vec<String>,
+        /// Give the user all permissions.
+        #[arg(long, conflicts_with = "allow")]
+        admin: bool,
+        #[command(flatten)]
+        key: NewKeyArgs,
+        #[command(flatten)]
+        service: Service,
+    },
+    /// Create another API key for a user, and print it.
+    Key {
+        /// Name of the user.
+        #[arg(value_name = "USER")]
+        name: String,
+        #[command(flatten)]
+        key: NewKeyArgs,
+        /// Invalidate the user's other API keys at once.
+        #[arg(long)]
+        only: bool,
+        #[command(flatten)]
+        service: Service,
+    },
+    /// Remove a user with all API keys and permissions.
+    Rm {
+        /// Name of the user.
+        #[arg(value_name = "USER")]
+        name: String,
+        #[command(flatten)]
+        service: Service,
+    },
+    /// Give a user a permission.
+    Allow {
+        #[command(flatten)]
+        given: RightArgs,
+        /// Maximum number of locks that the user may hold or wait for in each zone, or `none`.
+        #[arg(long, value_name = "N")]
+        max_locks: Option<String>,
+        /// Maximum number of changes that the user may request per second at each server, or `none`.
+        #[arg(long, value_name = "N")]
+        rate: Option<String>,
+    },
+    /// Remove a permission from a user.
+    Disallow(RightArgs),
+}
+
+/// The options of a new API key.
+#[derive(Debug, Args)]
+pub(crate) struct NewKeyArgs {
+    /// Lifetime of the API key. Default: a year.
+    #[arg(long, value_name = "TIME", value_parser = duration)]
+    ttl: Option<Duration>,
+    /// Instead of an API key, write a client certificate to this new file, for `curl --cert FILE --cacert FILE`. If the servers have their own tls.crt, give its CA to --cacert.
+    #[arg(long, value_name = "FILE")]
+    cert: Option<PathBuf>,
+}
+
+/// A right of a user.
+#[derive(Debug, Args)]
+pub(crate) struct RightArgs {
+    /// Name of the user. 'web*' means all users whose names start with web; 'dfs+*' means dfs and each user on whose behalf it acts.
+    #[arg(value_name = "USER")]
+    name: String,
+    /// Permission, such as 'lock deploy/*'.
+    #[arg(value_name = "PERMISSION")]
+    right: String,
+    #[command(flatten)]
+    service: Service,
+}
+
+pub(crate) async fn user(verb: &UserCommand) -> Result<(), Exit> {
+    match verb {
+        UserCommand::Ls(view) => read(view, "/v1/users", list::show).await,
+        UserCommand::Add {
+            name,
+            allow,
+            admin,
+            key,
+            service,
+        } => {
+            let mut allow = admin
+                .then_some("admin")
+                .into_iter()
+                .chain(allow.iter().map(String::as_str));
+            let mut form = vec![("user", name.as_str())];
+            form.extend(
+                allow
+                    .next()
+                    .into_iter()
+                    .flat_map(|right| given(right, service)),
+            );
+            new_key("/v1/users", form, key, service).await?;
+            allow_more(name, allow, service).await
+        }
+        UserCommand::Key {
+            name,
+            key,
+            only,
+            service,
+        } => {
+            let form = only.then_some(("only", "true"));
+            let path = format!("{}:key", address(name));
+            new_key(&path, form.into_iter().collect(), key, service).await
+        }
+        UserCommand::Rm { name, service } => {
+            print_change(&ask("DELETE", &address(name), Vec::new(), None, service).await?)
+        }
+        UserCommand::Allow {
+            given,
+            max_locks,
+            rate,
+        } => {
+            let limits = [("max_locks", max_locks), ("rate", rate)];
+            change(given, "allow", &limits).await?;
+            warn_if_unknown(given).await;
+            Ok(())
+        }
+        UserCommand::Disallow(given) => change(given, "disallow", &[]).await,
+    }
+}
+
+fn address(name: &str) -> String {
+    format!("/v1/users/{}", escaped(name))
+}
+
+/// The fields for a right and its zone. The right of an admin applies to all zones.
+fn given<'a>(right: &'a str, service: &'a Service) -> Vec<(&'static str, &'a str)> {
+    let is_admin = right.trim().eq_ignore_ascii_case("admin");
+    let zone = (!is_admin).then_some(("zone", service.zone.as_str()));
+    [("right", right)].into_iter().chain(zone).collect()
+}
+
+async fn change(
+    of: &RightArgs,
+    verb: &str,
+    limits: &[(&str, &Option<String>)],
+) -> Result<(), Exit> {
+    let path = format!("{}:{verb}", address(&of.name));
+    let mut form = given(&of.right, &of.service);
+    for (name, limit) in limits {
+        form.extend(limit.as_deref().map(|limit| (*name, limit)));
+    }
+    let change = change_text(&ask("POST", &path, form, None, &of.service).await?);
+    let (name, right) = (print::text(&of.name), print::text(&of.right));
+    print::line(format!("{change}   {verb}ed for {name}: {right}"))
+}
+
+/// Gives a new user further permissions. The request that adds a user carries only one.
+async fn allow_more(
+    name: &str,
+    rights: impl Iterator<Item = &str>,
+    service: &Service,
+) -> Result<(), Exit> {
+    let path = format!("{}:allow", address(name));
+    for right in rights {
+        if let Err(mut exit) = ask("POST", &path, given(right, service), None, service).await {
+            exit.message = format!(
+                "user {name} was added, but without '{}' and the permissions after it; add them with `tenure user allow`: {exit}",
+                print::text(right)
+            );
+            return Err(exit);
+        }
+    }
+    Ok(())
+}
+
+/// Warns of a permission for a user without an API key, whose name may be mistyped. Patterns and
+/// the users of outside certificates need no key.
+async fn warn_if_unknown(of: &RightArgs) {
+    let name = of.name.split('+').next().unwrap_or_default();
+    if name.ends_with('*') || name.starts_with("cert:") {
+        return;
+    }
+    let has_key = |user: &Value| user["user"] == name && !print::list(&user["api_keys"]).is_empty();
+    if let Ok(users) = http::get(&of.service, "/v1/users").await
+        && !print::list(&users["users"]).iter().any(has_key)
+    {
+        eprintln!(
+            "tenure: warning: there is no user {name}. Add it with `tenure user add {}`, or undo a typing error with `tenure user rm {}`",
+            shell_quote::word(name),
+            shell_quote::word(&of.name)
+        );
+    }
+}
+
+async fn new_key(
+    path: &str,
+    mut form: Vec<(&str, &str)>,
+    key: &NewKeyArgs,
+    service: &Service,
+) -> Result<(), Exit> {
+    let ttl = key.ttl.map(|ttl| format!("{}ms", ttl.as_millis()));
+    form.extend(ttl.as_deref().map(|ttl| ("ttl", ttl)));
+    form.extend(key.cert.is_some().then_some(("certificate", "true")));
+    let added = ask("POST", path, form, None, service);
+    let added = match &key.cert {
+        Some(file) => save_certificate(file, added).await?,
+        None => added.await?,
+    };
+    if added["old"] == true {
+        eprintln!(
+            "tenure: some servers still sign with the old token key, so this API key stops working when that key is dropped. \
+             Create another one when `tenure doctor` asks for new API keys"
+        );
+    }
+    match key.cert {
+        Some(_) => print_change(&added),
+        None => print::line(text(&added["api_key"])),
+    }
+}
+
+/// Writes the certificate of an answer to a new file that only its owner can read. The file exists
+/// before the request is sent, so that a wrong path replaces no API key.
+async fn save_certificate(
+    path: &Path,
+    added: impl Future<Output = Result<Value, Exit>>,
+) -> Result<Value, Exit> {
+    let system = Exit::about(Code::System, path.display());
+    let mut options = OpenOptions::new();
+    let file = options.write(true).create_new(true).mode(0o600).open(path);
+    let mut file = file.map_err(&system)?;
+    let saved = added.await.and_then(|added| {
+        let written = file.write_all(text(&added["certificate"]).as_bytes());
+        written.and_then(|()| file.sync_all()).map_err(&system)?;
+        Ok(added)
+    });
+    saved.inspect_err(|_| drop(fs::remove_file(path)))
+}

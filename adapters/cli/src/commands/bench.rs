@@ -1,0 +1,429 @@
+//! `tenure bench`: measures how many locks a second clients can take, and how long each takes.
+//!
+//! One cycle is an acquire and a release, each with its answer. By default the bench starts its own
+//! servers, on loopback with files on this disk. Their processes end with this one.
+
+mod catchup;
+mod compare;
+mod etcd;
+mod failover;
+mod foreign_cluster;
+mod grpc_client;
+mod http_client;
+mod idle_clients;
+mod local_cluster;
+mod native_client;
+mod paired_runs;
+mod redis;
+mod report;
+mod resource_usage;
+mod tls;
+mod warm_up;
+
+use crate::args::endpoint;
+use crate::connect::credentials;
+use crate::output::exit::{Code, Exit};
+use clap::builder::RangedU64ValueParser;
+use clap::{ArgGroup, Args};
+use local_cluster::LocalCluster;
+use report::{RunReport, Samples};
+use resource_usage::ResourceUsage;
+use rustix::process::Signal;
+use std::io;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
+use std::time::Duration;
+use tenure_core::base::time::HostTime;
+use tenure_core::base::token::ApiKey;
+use tenure_rt::net::Dialer;
+use tenure_rt::signal::Signals;
+use tenure_rt::sync::mpsc;
+use tenure_rt::{JoinHandle, block_on, clock, select, spawn};
+use tenure_server::console::progress::timed;
+
+/// How the clients of a run reach the servers.
+struct Target {
+    speaks: Speaks,
+    endpoints: Vec<SocketAddr>,
+    dialer: Dialer,
+    api_key: ApiKey,
+}
+
+/// Servers that the bench has started.
+trait Servers {
+    fn target(&self, speaks: Speaks) -> Target;
+    /// Whether the default warm-up is over. Ask only while the servers are under load.
+    fn is_warm(&self) -> Result<bool, Exit>;
+    /// Whether the servers still use the disk for the load that has ended.
+    fn are_busy(&self) -> bool {
+        false
+    }
+    /// What all servers together have used so far.
+    fn usage(&self) -> Result<ResourceUsage, Exit>;
+}
+
+/// The phases of a run: before counting, while counting, and at the end, when the clients stop.
+const WARM: u8 = 0;
+const COUNT: u8 = 1;
+const STOP: u8 = 2;
+
+/// How often a run that has counted no cycle in its time looks for the first one.
+const OVERTIME_SECONDS: f64 = 0.001;
+
+/// The default warm-up lasts this long, or a multiple of it.
+const WARM_UP_SECONDS: f64 = 1.0;
+
+/// What a run and its clients share.
+struct RunState {
+    phase: AtomicU8,
+    has_counted: AtomicBool,
+}
+
+/// The arguments of `bench`.
+#[derive(Debug, Args)]
+#[command(group = ArgGroup::new("compared")
+    .args(["against", "against_http", "etcd", "redis"])
+    .multiple(true)
+    .conflicts_with_all(["endpoints", "tls", "failover", "catch_up", "waiters", "listeners"]))]
+pub(crate) struct Bench {
+    /// Number of servers to start on loopback, each in its own process.
+    #[arg(long, value_name = "N", default_value_t = 3,
+          value_parser = clap::value_parser!(u16).range(1..=9))]
+    pub(crate) servers: u16,
+    /// Use these running servers: their addresses for native clients, or with --http for HTTP.
+    #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', conflicts_with_all = ["servers", "data"], value_parser = endpoint)]
+    pub(crate) endpoints: Vec<String>,
+    /// Number of clients, each with one connection and one request at a time.
+    #[arg(long, value_name = "N", default_value_t = 64,
+          value_parser = clap::value_parser!(u32).range(1..=10_000))]
+    pub(crate) clients: u32,
+    /// Duration of the measurement, or of each turn of a comparison. It lasts until at least one cycle is complete.
+    #[arg(long, value_name = "SECONDS", default_value_t = 5.0, value_parser = seconds)]
+    pub(crate) seconds: f64,
+    /// Duration of the warm-up before the measurement. By default 1 s, and for new servers of Tenure up to 30 s more, until the
+    /// segments of their logs have reached the full size.
+    #[arg(long, value_name = "SECONDS", value_parser = seconds)]
+    pub(crate) warm_up: Option<f64>,
+    /// Let all clients take the same lock. By default each has its own.
+    #[arg(long)]
+    pub(crate) contend: bool,
+    /// Use the native protocol, with a session for each client. This is the default, except with --etcd.
+    #[arg(long, conflicts_with = "http")]
+    pub(crate) native: bool,
+    /// Use HTTP.
+    #[arg(long)]
+    pub(crate) http: bool,
+    /// Compare servers with and without TLS, and measure the handshake.
+    #[arg(long, conflicts_with_all = ["endpoints", "failover", "catch_up", "waiters", "listeners"])]
+    pub(crate) tls: bool,
+    /// Measure failover instead: kill the leader this many times, and stop it as often. Prints the time until a client
+    /// of another server has its next lock. Then do the same to a follower, and print the longest cycle.
+    #[arg(long, value_name = "TIMES", conflicts_with_all = ["endpoints", "contend", "http"],
+          value_parser = clap::value_parser!(u16).range(1..=1000))]
+    pub(crate) failover: Option<u16>,
+    /// Measure the clients while a follower catches up: hold 300,000 locks, kill the follower until it needs a snapshot,
+    /// and start it again. Prints how long an acquire takes before, meanwhile and afterwards.
+    #[arg(long, conflicts_with_all = ["endpoints", "contend", "http", "failover"])]
+    pub(crate) catch_up: bool,
+    /// Let this many other clients wait for a lock over HTTP at one server. Prints the effect on the measured clients, and the
+    /// memory for each waiting one.
+    #[arg(long, value_name = "N", default_value_t = 0, conflicts_with_all = ["endpoints", "failover", "catch_up"],
+          value_parser = RangedU64ValueParser::<usize>::new().range(..=1_000_000))]
+    pub(crate) waiters: usize,
+    /// Like --waiters, but with clients that receive the events of the lock as server-sent events.
+    #[arg(long, value_name = "N", default_value_t = 0, conflicts_with_all = ["endpoints", "failover", "catch_up"],
+          value_parser = RangedU64ValueParser::<usize>::new().range(..=1_000_000))]
+    pub(crate) listeners: usize,
+    /// Compare with the same number of servers of another build: the path of its tenure program.
+    #[arg(long, value_name = "PROGRAM")]
+    pub(crate) against: Option<PathBuf>,
+    /// Compare the native protocol with HTTP, at the same servers.
+    #[arg(long, conflicts_with = "http")]
+    pub(crate) against_http: bool,
+    /// Compare with the same number of etcd servers: the path of the etcd program. Both are measured over HTTP; with
+    /// --native or --against-http, etcd is measured over gRPC.
+    #[arg(long, value_name = "PROGRAM")]
+    pub(crate) etcd: Option<PathBuf>,
+    /// Compare with one server of Redis that syncs each write: the path of the redis-server program.
+    #[arg(long, value_name = "PROGRAM", conflicts_with = "contend")]
+    pub(crate) redis: Option<PathBuf>,
+    /// Number of turns that each side of a comparison gets.
+    #[arg(long, value_name = "N", default_value_t = 5,
+          value_parser = clap::value_parser!(u16).range(1..=1000))]
+    pub(crate) rounds: u16,
+    /// Print the result as one line of JSON.
+    #[arg(long)]
+    pub(crate) json: bool,
+    /// Directory on the disk to measure. The servers' files go into a temporary directory there.
+    #[arg(long, value_name = "DIR", default_value = ".")]
+    pub(crate) data: PathBuf,
+}
+
+/// Parses a number of seconds that a [`Duration`] can hold.
+fn seconds(text: &str) -> Result<f64, String> {
+    let seconds = text.parse::<f64>().map_err(|error| error.to_string())?;
+    match Duration::try_from_secs_f64(seconds) {
+        Ok(_) => Ok(seconds),
+        Err(_) => Err("expected a number of seconds from 0, such as 2.5".to_owned()),
+    }
+}
+
+/// The result of a bench.
+trait BenchResult {
+    /// The result as one line of JSON.
+    fn json(&self) -> String;
+    /// The result as a table.
+    fn table(&self) -> String;
+}
+
+pub(crate) fn run(bench: &Bench) -> Result<(), Exit> {
+    let outcome = block_on(async {
+        let mut stop = Signals::listen([Signal::TERM, Signal::INT].map(Signal::as_raw))?;
+        // Dropping the measurement ends its servers, and removes their files.
+        select! { biased;
+            signal = stop.recv() => Ok(Err(signal)),
+            outcome = measured(bench) => outcome.map(Ok),
+        }
+    })??;
+    let outcome = outcome.unwrap_or_else(|signal| std::process::exit(128 + signal));
+    let text = match bench.json {
+        true => outcome.json(),
+        false => outcome.table(),
+    };
+    crate::commands::serve::print(&text);
+    Ok(())
+}
+
+/// Runs the chosen measurement.
+async fn measured(bench: &Bench) -> Result<Box<dyn BenchResult>, Exit> {
+    Ok(if let Some(times) = bench.failover {
+        Box::new(failover::measure(bench, times).await?)
+    } else if bench.catch_up {
+        Box::new(catchup::measure(bench).await?)
+    } else if bench.waiters + bench.listeners > 0 {
+        Box::new(idle_clients::measure(bench).await?)
+    } else if compare::is_asked_for(bench) {
+        Box::new(compare::measure(bench).await?)
+    } else if bench.tls {
+        Box::new(tls::measure(bench).await?)
+    } else {
+        Box::new(measure(bench).await?)
+    })
+}
+
+async fn measure(bench: &Bench) -> Result<RunReport, Exit> {
+    let speaks = Speaks::of(bench);
+    let (servers, counted, cold_start) = if bench.endpoints.is_empty() {
+        let own = LocalCluster::start(bench).await?;
+        let counted = count(bench, speaks, &own, "").await?;
+        (own.count(), counted, Some(own.cold_start))
+    } else {
+        let target = Target {
+            speaks,
+            endpoints: resolve(&bench.endpoints).await?,
+            dialer: credentials::dialer().clone(),
+            api_key: ApiKey(credentials::api_key().unwrap_or_default()),
+        };
+        let counted = count_at(bench, target, None, "").await?;
+        (bench.endpoints.len(), counted, None)
+    };
+    Ok(RunReport {
+        servers,
+        clients: bench.clients,
+        protocol: if bench.http { "http" } else { "native" },
+        mode: if bench.contend { "contend" } else { "cycle" },
+        counted,
+        cold_start,
+    })
+}
+
+/// The result of a measurement, with at least one cycle.
+struct Measurement {
+    took: Duration,
+    samples: Samples,
+    usage: ResourceUsage,
+}
+
+/// Runs the clients against servers of this bench.
+async fn count(
+    bench: &Bench,
+    speaks: Speaks,
+    own: &dyn Servers,
+    turn: &str,
+) -> Result<Measurement, Exit> {
+    count_at(bench, own.target(speaks), Some(own), turn).await
+}
+
+/// The name of a side's turn in a comparison, for the progress line. `round` counts from 1.
+fn turn(bench: &Bench, round: u16, side: &str) -> String {
+    format!(" (round {round} of {}, {side})", bench.rounds)
+}
+
+/// Runs the clients. What the servers use is measured only if they are those of this bench.
+async fn count_at(
+    bench: &Bench,
+    target: Target,
+    own: Option<&dyn Servers>,
+    turn: &str,
+) -> Result<Measurement, Exit> {
+    let usage = || own.map_or(Ok(ResourceUsage::default()), Servers::usage);
+    let target = Arc::new(target);
+    let state = Arc::new(RunState {
+        phase: AtomicU8::new(WARM),
+        has_counted: AtomicBool::new(false),
+    });
+    let (tell, mut errors) = mpsc::channel(1);
+    let mut clients = Vec::new();
+    for number in 0..bench.clients {
+        let key = match bench.contend {
+            true => "bench/one".to_owned(),
+            false => format!("bench/{number}"),
+        };
+        let ran = client(Arc::clone(&target), Arc::clone(&state), number, key);
+        let tell = tell.clone();
+        // One error is enough.
+        let report = move |error: &io::Error| drop(tell.try_send(no_service(error)));
+        clients.push(spawn(async { ran.await.inspect_err(report) }));
+    }
+    // The first error of a client ends the run, since there will be no result.
+    let mut run_for = async |seconds| {
+        let error = clock::timeout(Duration::from_secs_f64(seconds), errors.recv()).await;
+        error.flatten().map_or(Ok(()), Err)
+    };
+    let warm_up = async {
+        run_for(bench.warm_up.unwrap_or(WARM_UP_SECONDS)).await?;
+        while bench.warm_up.is_none() && !own.map_or(Ok(true), Servers::is_warm)? {
+            run_for(WARM_UP_SECONDS).await?;
+        }
+        Ok::<(), Exit>(())
+    };
+    timed(&format!("Warming up{turn}"), warm_up).await?;
+    let before = usage()?;
+    let begin = clock::now();
+    state.phase.store(COUNT, Ordering::Relaxed);
+    let what = format!("Measuring for {} s{turn}", bench.seconds);
+    timed(&what, run_for(bench.seconds)).await?;
+    // Without a cycle there is no figure, and the ratio of two runs is no number.
+    while !state.has_counted.load(Ordering::Relaxed) {
+        run_for(OVERTIME_SECONDS).await?;
+    }
+    state.phase.store(STOP, Ordering::Relaxed);
+    let took = clock::now().since(begin);
+    let usage = usage()?.since(&before);
+
+    let samples = Samples::sorted(results(clients).await?);
+    Ok(Measurement {
+        took,
+        samples,
+        usage,
+    })
+}
+
+/// The protocol of a client.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+enum Speaks {
+    Native,
+    Http,
+    /// HTTP, as the gateway of etcd speaks it.
+    EtcdGateway,
+    EtcdGrpc,
+    Redis,
+}
+
+impl Speaks {
+    const fn of(bench: &Bench) -> Self {
+        // `--etcd` implies HTTP, unless `--native` is given.
+        let is_implied = bench.etcd.is_some() && !bench.native && !bench.against_http;
+        if bench.http || is_implied {
+            Self::Http
+        } else {
+            Self::Native
+        }
+    }
+}
+
+/// A client of the bench.
+enum BenchClient {
+    Native(Box<native_client::NativeClient>),
+    Http(http_client::HttpClient),
+    EtcdGateway(etcd::GatewayClient),
+    EtcdGrpc(etcd::GrpcClient),
+    Redis(redis::RedisClient),
+}
+
+impl BenchClient {
+    async fn connect(target: &Target, key: &str, number: u32) -> io::Result<Self> {
+        let at = target.endpoints[number as usize % target.endpoints.len()];
+        let by = (&target.dialer, &target.api_key);
+        Ok(match target.speaks {
+            Speaks::Native => Self::Native(
+                native_client::NativeClient::connect_by(by, at, key)
+                    .await?
+                    .into(),
+            ),
+            Speaks::Http => {
+                Self::Http(http_client::HttpClient::connect(by, at, key, number).await?)
+            }
+            Speaks::EtcdGateway => Self::EtcdGateway(etcd::GatewayClient::connect(at, key).await?),
+            Speaks::EtcdGrpc => Self::EtcdGrpc(etcd::GrpcClient::connect(at, key).await?),
+            Speaks::Redis => Self::Redis(redis::RedisClient::connect(at, key, number).await?),
+        })
+    }
+
+    /// Takes and releases the client's lock. Returns the time at which it held the lock.
+    async fn cycle(&mut self) -> io::Result<HostTime> {
+        match self {
+            Self::Native(client) => client.cycle().await,
+            Self::Http(client) => client.cycle().await,
+            Self::EtcdGateway(client) => client.cycle().await,
+            Self::EtcdGrpc(client) => client.cycle().await,
+            Self::Redis(client) => client.cycle().await,
+        }
+    }
+}
+
+/// Runs a client until the end of the run. Counts only cycles that lie completely in the counting
+/// phase.
+async fn client(
+    target: Arc<Target>,
+    state: Arc<RunState>,
+    number: u32,
+    key: String,
+) -> io::Result<Samples> {
+    let phase = || state.phase.load(Ordering::Relaxed);
+    let mut samples = Samples::default();
+    let mut client = BenchClient::connect(&target, &key, number).await?;
+    while phase() != STOP {
+        let (before, begin) = (phase(), clock::now());
+        let held = client.cycle().await?;
+        if before == COUNT && phase() == COUNT {
+            samples.note(held.since(begin), clock::now().since(begin));
+            state.has_counted.store(true, Ordering::Relaxed);
+        }
+    }
+    Ok(samples)
+}
+
+/// Waits for these clients to end. The first error ends the wait.
+async fn results<T>(clients: Vec<JoinHandle<io::Result<T>>>) -> Result<Vec<T>, Exit> {
+    let mut all = Vec::new();
+    for client in clients {
+        all.push(client.await.map_err(Exit::system)?.map_err(no_service)?);
+    }
+    Ok(all)
+}
+
+async fn resolve(endpoints: &[String]) -> Result<Vec<SocketAddr>, Exit> {
+    let mut found = Vec::new();
+    for endpoint in endpoints {
+        let about = Exit::about(Code::Config, format!("--endpoints {endpoint}"));
+        found.push(tenure_rt::net::resolve(endpoint).await.map_err(about)?);
+    }
+    Ok(found)
+}
+
+fn no_service(error: impl std::fmt::Display) -> Exit {
+    Exit::new(Code::NoService, error).with_reason()
+}

@@ -1,0 +1,135 @@
+//! The servers of another product that a bench starts: processes on loopback, with files in a
+//! temporary folder.
+
+use super::local_cluster::{ChildGuard, PATIENCE, TempFolder, free_ports};
+use super::resource_usage::{Counters, ResourceUsage};
+use super::{Bench, BenchClient, Servers, Speaks, Target};
+use crate::output::exit::{Code, Exit};
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::time::Duration;
+use tenure_core::base::token::ApiKey;
+use tenure_rt::clock;
+use tenure_rt::net::Dialer;
+
+/// The pause between two attempts to get a lock from a server that is starting.
+const RETRY_PAUSE: Duration = Duration::from_millis(50);
+
+/// Dropping this ends the servers and removes their files.
+pub(super) struct ForeignCluster {
+    processes: Vec<ChildGuard>,
+    folder: TempFolder,
+    first_port: u16,
+    count: u16,
+    /// The option and its value, for errors.
+    subject: String,
+}
+
+impl ForeignCluster {
+    /// Finds a folder and ports for the servers. `product` is also the name of its option.
+    pub(super) fn prepare(
+        bench: &Bench,
+        product: &str,
+        program: &Path,
+        count: u16,
+    ) -> Result<Self, Exit> {
+        let no_ports = || Exit::system(format!("no free ports for {product}"));
+        let first_port = free_ports(count).ok_or_else(no_ports)?;
+        let name = format!("{product}-bench-{}", std::process::id());
+        let folder = bench.data.join(name);
+        tenure_server::create_private_folder(&folder)
+            .map_err(Exit::about(Code::System, folder.display()))?;
+        Ok(Self {
+            processes: Vec::new(),
+            folder: TempFolder(folder),
+            first_port,
+            count,
+            subject: format!("--{product} {}", program.display()),
+        })
+    }
+
+    pub(super) fn folder(&self) -> &Path {
+        &self.folder.0
+    }
+
+    /// The address for clients of a server. Servers are numbered from 0.
+    pub(super) fn client_address(&self, server: u16) -> SocketAddr {
+        (Ipv4Addr::LOCALHOST, self.first_port + 10 * server).into()
+    }
+
+    pub(super) fn peer_address(&self, server: u16) -> SocketAddr {
+        (Ipv4Addr::LOCALHOST, self.client_address(server).port() + 1).into()
+    }
+
+    pub(super) fn spawn(&mut self, command: &mut Command) -> Result<(), Exit> {
+        let child = command.stdin(Stdio::null()).stdout(Stdio::null()).spawn();
+        let child = child.map_err(Exit::about(Code::Config, &self.subject))?;
+        self.processes.push(ChildGuard(child));
+        Ok(())
+    }
+
+    /// Waits until each server grants a lock.
+    pub(super) async fn wait_until_serving(&mut self, speaks: Speaks) -> Result<(), Exit> {
+        let (target, until) = (self.target(speaks), clock::now().plus(PATIENCE));
+        for number in 0..self.count.into() {
+            let key = format!("first/{number}");
+            let cycle = async || {
+                BenchClient::connect(&target, &key, number)
+                    .await?
+                    .cycle()
+                    .await
+            };
+            loop {
+                let error = match clock::timeout(PATIENCE, cycle()).await {
+                    Some(Ok(_)) => break,
+                    Some(Err(error)) => error,
+                    None => std::io::ErrorKind::TimedOut.into(),
+                };
+                self.check_running()?;
+                if clock::now() >= until {
+                    return Err(Exit::about(Code::NoService, &self.subject)(error).with_reason());
+                }
+                clock::sleep(RETRY_PAUSE).await;
+            }
+        }
+        Ok(())
+    }
+
+    fn check_running(&mut self) -> Result<(), Exit> {
+        for ChildGuard(child) in &mut self.processes {
+            if let Some(status) = child.try_wait()? {
+                let what = format!(
+                    "it exited during startup ({status}): check that it is the server's program"
+                );
+                return Err(Exit::about(Code::Config, &self.subject)(what));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Servers for ForeignCluster {
+    fn target(&self, speaks: Speaks) -> Target {
+        Target {
+            speaks,
+            endpoints: (0..self.count)
+                .map(|server| self.client_address(server))
+                .collect(),
+            dialer: Dialer::PLAIN,
+            api_key: ApiKey::default(),
+        }
+    }
+
+    fn is_warm(&self) -> Result<bool, Exit> {
+        Ok(true)
+    }
+
+    fn usage(&self) -> Result<ResourceUsage, Exit> {
+        let mut total = ResourceUsage::default();
+        for ChildGuard(child) in &self.processes {
+            total = total.plus(&ResourceUsage::of(child.id(), &Counters::default())?);
+        }
+        Ok(total)
+    }
+}

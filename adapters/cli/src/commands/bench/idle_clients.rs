@@ -1,0 +1,127 @@
+//! `tenure bench --waiters N --listeners M`: measures how clients are affected by many clients that
+//! wait for a lock, and by many that follow its events, all over HTTP at one server. Also measures
+//! how much memory each of them takes at the server.
+
+use super::http_client::HttpConnection;
+use super::local_cluster::{LocalCluster, PATIENCE};
+use super::paired_runs::Comparison;
+use super::{Bench, Servers as _, Speaks, count, no_service, turn};
+use crate::output::exit::Exit;
+use std::io;
+use std::net::SocketAddr;
+use std::time::Duration;
+use tenure_rt::{clock, open_file_limit};
+
+const SIDES: [&str; 2] = ["alone", "beside the crowd"];
+/// The lock for which the crowd waits.
+const LOCK: &str = "crowd/one";
+/// How often the bench checks whether all of them wait.
+const LOOK: Duration = Duration::from_millis(20);
+/// The files and connections that the bench needs besides those of its clients and the crowd.
+const OWN_DESCRIPTORS: usize = 64;
+
+pub(super) async fn measure(bench: &Bench) -> Result<Comparison, Exit> {
+    let (waiters, listeners) = (bench.waiters, bench.listeners);
+    let needed = waiters + listeners + bench.clients as usize + OWN_DESCRIPTORS;
+    let allowed = open_file_limit::raise();
+    if allowed < needed {
+        let message = format!(
+            "this needs {needed} open files and connections, and the limit is {allowed}: raise `ulimit -n`"
+        );
+        return Err(Exit::config(message));
+    }
+    let own = LocalCluster::start(bench).await?;
+    let at = own.endpoints(Speaks::Http)[0];
+    let mut holder = HttpConnection::connect(at).await.map_err(no_service)?;
+    let take = request("POST", &format!("/v1/locks/{LOCK}?ttl=none"), at);
+    holder.ask(&[&take]).await.map_err(no_service)?;
+    let (mut rounds, mut first) = (Vec::new(), None);
+    for round in 1..=bench.rounds {
+        let turns = SIDES.map(|side| turn(bench, round, side));
+        let alone = count(bench, Speaks::of(bench), &own, &turns[0]).await?;
+        let before = own.usage()?.rss_bytes;
+        let wait = |number| format!("/v1/locks/{LOCK}?holder=waiter-{number}&wait=1h");
+        let waiting = open(waiters, at, "POST", wait).await.map_err(no_service)?;
+        all_wait(waiters, at).await?;
+        let between = own.usage()?.rss_bytes;
+        let listening = listen(listeners, at).await.map_err(no_service)?;
+        let after = own.usage()?.rss_bytes;
+        // Later rounds reuse the memory of earlier ones, so only the first shows how much each
+        // takes.
+        first.get_or_insert((
+            each(waiters, before, between),
+            each(listeners, between, after),
+        ));
+        let beside = count(bench, Speaks::of(bench), &own, &turns[1]).await?;
+        drop((waiting, listening));
+        all_wait(0, at).await?;
+        rounds.push(vec![alone, beside]);
+    }
+    let (a_waiter, a_listener) = first.unwrap_or_default();
+    Ok(Comparison {
+        clients: bench.clients,
+        sides: SIDES.into(),
+        rounds,
+        beside: vec![
+            ("waiters", waiters as u64),
+            ("bytes_a_waiter", a_waiter),
+            ("listeners", listeners as u64),
+            ("bytes_a_listener", a_listener),
+        ],
+    })
+}
+
+fn each(count: usize, before: u64, after: u64) -> u64 {
+    after.saturating_sub(before) / count.max(1) as u64
+}
+
+/// A request that accepts an event stream.
+fn request(method: &str, target: &str, at: SocketAddr) -> String {
+    let accept = "Accept: text/event-stream";
+    format!("{method} {target} HTTP/1.1\r\nHost: {at}\r\n{accept}\r\nContent-Length: 0\r\n\r\n")
+}
+
+/// Opens `count` connections, and sends a request on each. `target` gets its number.
+async fn open(
+    count: usize,
+    at: SocketAddr,
+    method: &str,
+    target: impl Fn(usize) -> String,
+) -> io::Result<Vec<HttpConnection>> {
+    let mut all = Vec::with_capacity(count);
+    for number in 0..count {
+        let mut one = HttpConnection::connect(at).await?;
+        one.say(&[&request(method, &target(number), at)]).await?;
+        all.push(one);
+    }
+    Ok(all)
+}
+
+/// Makes `count` clients follow events: half of them those of the lock, and half those of its whole
+/// folder, which costs a server more.
+async fn listen(count: usize, at: SocketAddr) -> io::Result<Vec<HttpConnection>> {
+    let of = ["lock=crowd/one", "prefix=crowd/"];
+    let events = |number: usize| format!("/v1/events?{}", of[number % 2]);
+    let mut all = open(count, at, "GET", events).await?;
+    for one in &mut all {
+        one.head().await?;
+    }
+    Ok(all)
+}
+
+/// Waits until `count` clients wait for the lock.
+async fn all_wait(count: usize, at: SocketAddr) -> Result<(), Exit> {
+    let mut asks = HttpConnection::connect(at).await.map_err(no_service)?;
+    let look = request("GET", &format!("/v1/locks/{LOCK}"), at);
+    let wanted = format!("\"waiting\":{count}}}");
+    let until = clock::now().plus(PATIENCE);
+    while clock::now() < until {
+        let lock = asks.ask(&[&look]).await.map_err(no_service)?;
+        if lock.contains(&wanted) {
+            return Ok(());
+        }
+        clock::sleep(LOOK).await;
+    }
+    let message = format!("fewer than {count} clients wait for the lock");
+    Err(Exit::system(message))
+}

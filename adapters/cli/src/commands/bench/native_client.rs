@@ -1,0 +1,195 @@
+//! A minimal native client with a session, so that the bench measures the service and not the
+//! client.
+
+use bytes::BytesMut;
+use std::io;
+use std::net::SocketAddr;
+use tenure_core::base::ids::{RequestId, RequestSeq, SessionId};
+use tenure_core::base::time::HostTime;
+use tenure_core::base::token::ApiKey;
+use tenure_core::node::input::{Ask, Proof};
+use tenure_core::protocol::answer::Answer;
+use tenure_core::protocol::command::{self, Life, Mode};
+use tenure_core::protocol::key::Key;
+use tenure_core::protocol::lock_set::Parts;
+use tenure_core::wire::client::{ClientConnection, ServerMessage};
+use tenure_rt::clock;
+use tenure_rt::net::{Dialer, Stream};
+
+/// Longer than any run.
+const SESSION_TTL_MS: u64 = 3_600_000;
+/// How long a client waits for a contended lock.
+const WAIT_MS: u64 = 600_000;
+
+pub(super) struct NativeClient {
+    conn: BenchConnection,
+    acquire: Ask,
+    key: Key,
+}
+
+impl NativeClient {
+    pub(super) async fn connect(endpoint: SocketAddr, path: &str) -> io::Result<Self> {
+        Self::connect_by((&Dialer::PLAIN, &ApiKey::default()), endpoint, path).await
+    }
+
+    pub(super) async fn connect_by(
+        (dialer, ApiKey(api_key)): (&Dialer, &ApiKey),
+        endpoint: SocketAddr,
+        path: &str,
+    ) -> io::Result<Self> {
+        let key = Key::from_path(path).map_err(io::Error::other)?;
+        let mut conn = BenchConnection::connect(dialer, endpoint).await?;
+        if !api_key.is_empty() {
+            let id = RequestId::new(1);
+            conn.caller.authenticate(id, api_key, &mut conn.output);
+            match conn.answer().await? {
+                ServerMessage::Authenticated { .. } => {}
+                message => return Err(unexpected(&message)),
+            }
+        }
+        let open = Ask::OpenSession {
+            ttl_ms: SESSION_TTL_MS,
+            identifier: bytes::Bytes::new(),
+            threads: false,
+            grace_ms: None,
+        };
+        conn.session = match conn.ask(&open).await? {
+            ServerMessage::Decided {
+                answer: Answer::SessionOpened { session, .. },
+                ..
+            } => Some(session),
+            message => return Err(unexpected(&message)),
+        };
+        let acquire = take(key.clone());
+        Ok(Self { conn, acquire, key })
+    }
+
+    /// Takes and releases the client's lock. Returns the time at which it held the lock.
+    pub(super) async fn cycle(&mut self) -> io::Result<HostTime> {
+        let (fence, token) = match self.conn.ask(&self.acquire).await? {
+            ServerMessage::Decided {
+                answer: Answer::Granted(grant),
+                token: Some(token),
+                ..
+            } => (grant.fence, token),
+            message => return Err(unexpected(&message)),
+        };
+        let held = clock::now();
+        let release = Ask::release(Proof {
+            key: self.key.clone(),
+            fence,
+            session: self.conn.session,
+            token,
+            bound: None,
+        });
+        match self.conn.ask(&release).await? {
+            ServerMessage::Decided {
+                answer: Answer::Released { already: false, .. },
+                ..
+            } => Ok(held),
+            message => Err(unexpected(&message)),
+        }
+    }
+
+    /// Takes another lock and keeps it.
+    pub(super) async fn hold(&mut self, path: &str) -> io::Result<()> {
+        let key = Key::from_path(path).map_err(io::Error::other)?;
+        match self.conn.ask(&take(key)).await? {
+            ServerMessage::Decided {
+                answer: Answer::Granted(_),
+                ..
+            } => Ok(()),
+            message => Err(unexpected(&message)),
+        }
+    }
+}
+
+/// A connection with one request at a time.
+struct BenchConnection {
+    stream: Stream,
+    caller: ClientConnection,
+    input: BytesMut,
+    output: BytesMut,
+    session: Option<SessionId>,
+    /// The number of the last request in the session.
+    seq: u64,
+}
+
+impl BenchConnection {
+    async fn connect(dialer: &Dialer, endpoint: SocketAddr) -> io::Result<Self> {
+        let mut conn = Self {
+            stream: dialer.connect(endpoint).await?,
+            caller: ClientConnection::default(),
+            input: BytesMut::new(),
+            output: BytesMut::new(),
+            session: None,
+            seq: 0,
+        };
+        match conn.hear().await? {
+            ServerMessage::Hello { .. } => Ok(conn),
+            message => Err(unexpected(&message)),
+        }
+    }
+
+    /// Sends a request, in the session if there is one. Returns its last answer.
+    async fn ask(&mut self, ask: &Ask) -> io::Result<ServerMessage> {
+        let (mut id, mut client) = (RequestId::new(1), command::Client::None);
+        if let Some(session) = self.session {
+            self.seq += 1;
+            id = RequestId::new(self.seq.into());
+            client = command::Client::Session {
+                id: session,
+                seq: RequestSeq::new(self.seq),
+                done_through: RequestSeq::new(self.seq - 1),
+            };
+        }
+        self.caller.ask(id, &client, ask, &mut self.output);
+        self.answer().await
+    }
+
+    /// Reads the last answer to the request.
+    async fn answer(&mut self) -> io::Result<ServerMessage> {
+        loop {
+            match self.hear().await? {
+                ServerMessage::Decided {
+                    answer: Answer::Queued { .. } | Answer::Offered { .. },
+                    ..
+                } => {}
+                message => return Ok(message),
+            }
+        }
+    }
+
+    async fn hear(&mut self) -> io::Result<ServerMessage> {
+        loop {
+            let heard = self.caller.read(&mut self.input);
+            if let Some(heard) = heard.map_err(io::Error::other)? {
+                return Ok(heard.message);
+            }
+            self.stream.write_all(&mut self.output).await?;
+            if self.stream.read(&mut self.input).await? == 0 {
+                return Err(io::ErrorKind::UnexpectedEof.into());
+            }
+        }
+    }
+}
+
+/// The last log position that a server has applied, asked on a separate connection.
+pub(super) async fn applied(endpoint: SocketAddr) -> io::Result<u64> {
+    let mut conn = BenchConnection::connect(&Dialer::PLAIN, endpoint).await?;
+    match conn.ask(&Ask::Servers).await? {
+        ServerMessage::Servers { applied, .. } => Ok(applied.get()),
+        message => Err(unexpected(&message)),
+    }
+}
+
+fn take(key: Key) -> Ask {
+    Ask::Acquire(command::Acquire {
+        wait_ms: WAIT_MS,
+        ..command::Acquire::of(Parts::one(key, Mode::Exclusive), Life::Session)
+    })
+}
+
+fn unexpected(message: &ServerMessage) -> io::Error {
+    io::Error::other(format!("unexpected answer: {message:?}"))
+}

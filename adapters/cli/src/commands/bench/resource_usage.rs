@@ -1,0 +1,126 @@
+//! What processes have used, as the kernel counts it.
+
+use std::time::Duration;
+use std::{fs, io};
+
+/// The unit of the times in `/proc/PID/stat`.
+const CLOCK_TICK: Duration = Duration::from_millis(10);
+
+/// What a server of Tenure reports about itself.
+#[derive(Debug, Default)]
+pub(super) struct Counters {
+    syncs: u64,
+    log_bytes: u64,
+    /// Older programs do not report it.
+    cpu: Option<Duration>,
+}
+
+impl Counters {
+    pub(super) fn parse(line: &str) -> Option<Self> {
+        let line = line.strip_prefix("counters ")?;
+        Some(Self {
+            syncs: number_after(line, "syncs")?,
+            log_bytes: number_after(line, "bytes")?,
+            cpu: number_after(line, "cpu_ns").map(Duration::from_nanos),
+        })
+    }
+
+    pub(super) const fn log_bytes(&self) -> u64 {
+        self.log_bytes
+    }
+}
+
+/// The usage of all servers together. The memory is that of the largest.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct ResourceUsage {
+    /// CPU time, also that of threads that have ended.
+    pub(super) cpu: Duration,
+    /// Bytes that were sent to the disk.
+    pub(super) disk_bytes: u64,
+    /// The number of synced groups.
+    pub(super) syncs: u64,
+    /// Anonymous memory of the largest server. This leaves out the mapped log.
+    pub(super) rss_bytes: u64,
+}
+
+impl ResourceUsage {
+    /// The usage of the process with this number. `counters` are those that it reports, if any.
+    pub(super) fn of(pid: u32, counters: &Counters) -> io::Result<Self> {
+        let read = |file: &str| fs::read_to_string(format!("/proc/{pid}/{file}"));
+        let cpu = match counters.cpu {
+            Some(exact) => exact,
+            None => cpu_in(&read("stat")?),
+        };
+        Ok(Self {
+            cpu,
+            disk_bytes: number_after(&read("io")?, "write_bytes:").unwrap_or(0),
+            syncs: counters.syncs,
+            rss_bytes: number_after(&read("status")?, "RssAnon:").unwrap_or(0) * 1024,
+        })
+    }
+
+    pub(super) fn plus(&self, other: &Self) -> Self {
+        Self {
+            cpu: self.cpu + other.cpu,
+            disk_bytes: self.disk_bytes + other.disk_bytes,
+            syncs: self.syncs + other.syncs,
+            rss_bytes: self.rss_bytes.max(other.rss_bytes),
+        }
+    }
+
+    pub(super) fn since(&self, before: &Self) -> Self {
+        Self {
+            cpu: self.cpu.saturating_sub(before.cpu),
+            disk_bytes: self.disk_bytes.saturating_sub(before.disk_bytes),
+            syncs: self.syncs.saturating_sub(before.syncs),
+            rss_bytes: self.rss_bytes,
+        }
+    }
+}
+
+/// The user and system time in the text of `/proc/PID/stat`. It is too coarse for a short run.
+fn cpu_in(stat: &str) -> Duration {
+    // The second field is the program's name in parentheses. The times are fields 14 and 15.
+    let from_third = stat.rsplit(')').next().unwrap_or_default();
+    let times = from_third.split_whitespace().skip(11).take(2);
+    CLOCK_TICK
+        * times
+            .filter_map(|word| word.parse::<u32>().ok())
+            .sum::<u32>()
+}
+
+/// The number after the word `name`.
+fn number_after(text: &str, name: &str) -> Option<u64> {
+    let mut words = text.split_whitespace().skip_while(|word| *word != name);
+    words.nth(1)?.parse().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{CLOCK_TICK, Counters, Duration, ResourceUsage};
+    use rustix::time::{ClockId, clock_gettime};
+
+    fn cpu(counters: &Counters) -> Duration {
+        let usage = ResourceUsage::of(std::process::id(), counters);
+        usage.expect("the kernel knows this process").cpu
+    }
+
+    #[test]
+    fn the_time_of_an_ended_thread_counts() {
+        let (before, work) = (cpu(&Counters::default()), 10 * CLOCK_TICK);
+        let used = || Duration::try_from(clock_gettime(ClockId::ThreadCPUTime)).unwrap();
+        let worker = std::thread::spawn(move || while used() < work {});
+        worker.join().unwrap();
+        // The kernel rounds both of its times down.
+        assert!(cpu(&Counters::default()) >= before + work - 2 * CLOCK_TICK);
+    }
+
+    #[test]
+    fn a_server_may_report_its_exact_time() {
+        let line = "counters syncs 2 bytes 8192 sync_us 300";
+        let older = Counters::parse(line).unwrap();
+        assert_eq!((older.syncs, older.log_bytes, older.cpu), (2, 8192, None));
+        let newer = Counters::parse(&format!("{line} cpu_ns 7")).unwrap();
+        assert_eq!(cpu(&newer), Duration::from_nanos(7));
+    }
+}

@@ -1,0 +1,118 @@
+//! `revoke`, `force-unlock`, `kill`: an operator takes locks from their holders.
+
+use crate::args::{Trial, ViewArgs, duration, name, number, session};
+use crate::commands::acquire::{explained, user_name, with_holders};
+use crate::connect::client::service;
+use crate::output::exit::Exit;
+use crate::output::lock_view;
+use crate::output::print::{self, Output};
+use clap::Args;
+use std::time::Duration;
+use tenure_client::{Ask, Fence, Force, Key, SessionId, codes};
+
+/// The arguments of `revoke`.
+#[derive(Debug, Args)]
+pub(crate) struct RevokeArgs {
+    #[command(flatten)]
+    taking: Taking,
+    /// Time for the holder to finish. It always keeps the lock until its current lease ends.
+    #[arg(long, value_name = "TIME", default_value = "0s", value_parser = duration)]
+    after: Duration,
+}
+
+/// The arguments of commands that take a lock from its holder.
+#[derive(Debug, Args)]
+pub(crate) struct Taking {
+    /// Name of the lock.
+    #[arg(value_name = "NAME", value_parser = name)]
+    name: Key,
+    /// Fencing token of the holder, from `tenure show`. If the lock has changed hands since, nothing happens.
+    #[arg(long, value_name = "N", value_parser = number)]
+    fence: u64,
+    #[command(flatten)]
+    cause: CauseArgs,
+    #[command(flatten)]
+    trial: Trial,
+    #[command(flatten)]
+    view: ViewArgs,
+}
+
+/// The arguments of `kill`.
+#[derive(Debug, Args)]
+pub(crate) struct KillArgs {
+    /// Session to end, from `tenure show` or `tenure sessions`.
+    #[arg(value_name = "SESSION", value_parser = session)]
+    session: SessionId,
+    /// Confirm. The client may go on working: only a system that checks fencing tokens refuses its writes.
+    #[arg(long, required = true)]
+    force: bool,
+    #[command(flatten)]
+    cause: CauseArgs,
+    #[command(flatten)]
+    trial: Trial,
+    #[command(flatten)]
+    view: ViewArgs,
+}
+
+/// The reason why an operator takes something.
+#[derive(Debug, Args)]
+struct CauseArgs {
+    /// Reason, for the logs and the history.
+    #[arg(long, value_name = "TEXT")]
+    reason: String,
+    /// Name of the operator. Default: user, host and process.
+    #[arg(long, value_name = "TEXT")]
+    by: Option<String>,
+}
+
+impl CauseArgs {
+    fn said(&self) -> tenure_client::Cause {
+        tenure_client::Cause {
+            by: self.by.clone().unwrap_or_else(user_name),
+            reason: self.reason.clone(),
+        }
+    }
+}
+
+pub(crate) async fn revoke(revoke: &RevokeArgs) -> Result<(), Exit> {
+    take(&revoke.taking, Some(print::millis(revoke.after))).await
+}
+
+/// Revokes a lock after `after_ms`, or without that takes it from its holder at once.
+pub(crate) async fn take(taking: &Taking, after_ms: Option<u64>) -> Result<(), Exit> {
+    let client = service(&taking.view.service)?;
+    let output = taking.view.output;
+    let force = Force {
+        key: taking.name.clone(),
+        fence: Fence::new(taking.fence),
+        after_ms,
+        cause: taking.cause.said(),
+    };
+    let seen = client.inspect(taking.name.clone()).await?.value;
+    let mut holders = seen.holders.into_iter();
+    let held = holders.find(|holder| holder.fence == force.fence);
+    let others = held.map_or_else(Vec::new, |held| held.others);
+    if taking.trial.explain {
+        explained(&client, Ask::Force(force), output).await?;
+        let others = lock_view::others(&others).filter(|_| output == Output::Table);
+        return print::lines(others);
+    }
+    let forced = client.force_unlock(force).await;
+    let forced = forced.map_err(|error| match error.is(codes::NOT_LEASED) {
+        true => Exit::refused(format!("{error}: use `tenure force-unlock`")),
+        false => with_holders(&error),
+    })?;
+    print::forced(&taking.name, &others, &forced, after_ms, output)
+}
+
+pub(crate) async fn kill(kill: &KillArgs) -> Result<(), Exit> {
+    let client = service(&kill.view.service)?;
+    let wanted = tenure_client::Kill {
+        session: kill.session,
+        cause: kill.cause.said(),
+    };
+    if kill.trial.explain {
+        return explained(&client, Ask::Kill(wanted), kill.view.output).await;
+    }
+    print::killed(&client.kill_session(wanted).await?, kill.view.output)
+}

@@ -1,0 +1,211 @@
+//! `history`: the past events of locks. `watch`: their events as they happen.
+
+use crate::args::{Freshness, Kinds, ViewArgs, name, prefix, selector};
+use crate::commands::acquire::{of_every_kind, outlast};
+use crate::connect::client::service;
+use crate::output::exit::Exit;
+use crate::output::print::{
+    Output, cause, lines, lock_name, millis, mode, shared, text, time, warn_if_stale,
+};
+use crate::output::table::TablePrinter;
+use bytes::Bytes;
+use clap::Args;
+use serde_json::{Value, json};
+use tenure_client::{
+    Claim, ClusterTime, EventId, EventPage, EventQuery, Key, Scope, Seen, Selector, Transition,
+    What,
+};
+use tenure_core::base::limits::HISTORY_PAGE_MAX;
+use tenure_core::base::values;
+use tenure_core::protocol::key::path_prefix;
+
+/// The arguments of `history`.
+#[derive(Debug, Args)]
+pub(crate) struct HistoryArgs {
+    #[command(flatten)]
+    of: Of,
+    /// Maximum number of events.
+    #[arg(long, short = 'n', value_name = "N", default_value_t = 20, value_parser = events_count)]
+    limit: usize,
+    #[command(flatten)]
+    freshness: Freshness,
+    #[command(flatten)]
+    view: ViewArgs,
+}
+
+/// The arguments of `watch`.
+#[derive(Debug, Args)]
+pub(crate) struct WatchArgs {
+    #[command(flatten)]
+    of: Of,
+    #[command(flatten)]
+    view: ViewArgs,
+}
+
+/// The locks whose events are read, and where to begin.
+#[derive(Debug, Args)]
+struct Of {
+    /// Name of the lock. Default: all locks.
+    #[arg(value_name = "NAME", value_parser = name, conflicts_with_all = ["prefix", "selector"])]
+    name: Option<Key>,
+    /// Only locks whose path begins with PREFIX.
+    #[arg(long, value_name = "PREFIX", value_parser = prefix)]
+    prefix: Option<String>,
+    /// Only locks on matching pairs, such as 'env="prod" and shard>=5u8'.
+    #[arg(long, value_name = "CONDITION", value_parser = selector(), overrides_with = "selector")]
+    selector: Option<Selector>,
+    /// Only events after this position: the `at` of an event in `--output json`.
+    #[arg(long, value_name = "MOMENT", value_parser = moment)]
+    since: Option<EventId>,
+    #[command(flatten)]
+    kinds: Kinds,
+}
+
+/// Prints the last events, or with `--since` the first ones after that position.
+pub(crate) async fn history(history: &HistoryArgs) -> Result<(), Exit> {
+    let client = service(&history.view.service)?;
+    let read = async |selector| {
+        let query = EventQuery {
+            of: history.of.scope(selector),
+            after: history.of.since,
+            limit: history.limit,
+        };
+        match history.freshness.stale {
+            true => client.history_stale(query).await,
+            false => client.history(query).await,
+        }
+    };
+    let seen = of_every_kind(
+        history.of.selector.as_ref(),
+        history.of.kinds,
+        history.view.output,
+        read,
+    )
+    .await?;
+    warn_if_stale(&seen);
+    print(&seen, &mut head(), history.view.output)?;
+    let is_full = seen.value.transitions.len() >= history.limit;
+    if history.of.since.is_none() && is_full {
+        let limit = history.limit;
+        eprintln!("tenure: these are the last {limit} events; --limit shows more");
+    }
+    if history.of.since.is_some() && seen.value.upto < EventId::end_of(seen.slot) {
+        let upto = seen.value.upto;
+        eprintln!("tenure: there are later events: --since {upto}");
+    }
+    Ok(())
+}
+
+/// Prints events as they happen, from now on or from the given position.
+pub(crate) async fn watch(watch: &WatchArgs) -> Result<(), Exit> {
+    let client = service(&watch.view.service)?;
+    let begin = async |selector| client.watch(watch.of.scope(selector), watch.of.since).await;
+    let mut watching = of_every_kind(
+        watch.of.selector.as_ref(),
+        watch.of.kinds,
+        watch.view.output,
+        begin,
+    )
+    .await?;
+    let mut table = head();
+    loop {
+        match watching.next().await {
+            Ok(seen) => print(&seen, &mut table, watch.view.output)?,
+            Err(error) => outlast(&error)?,
+        }
+    }
+}
+
+impl Of {
+    fn scope(&self, selector: Option<Selector>) -> Scope {
+        match &self.name {
+            Some(name) => Scope::Lock(name.clone()),
+            None => Scope::Locks {
+                prefix: self.prefix.as_deref().map_or_else(Bytes::new, path_prefix),
+                selector,
+            },
+        }
+    }
+}
+
+/// Prints events, the oldest first.
+fn print(seen: &Seen<EventPage>, table: &mut TablePrinter<7>, output: Output) -> Result<(), Exit> {
+    let (page, now) = (&seen.value, seen.stamp);
+    if page.is_cut {
+        eprintln!("tenure: the server no longer has some earlier events");
+    }
+    let events = page.transitions.iter();
+    match output {
+        Output::Table => {
+            let mut rest = events.clone();
+            let shown = events.filter(|event| {
+                rest.next();
+                !is_served(event, rest.as_slice())
+            });
+            table.page(shown.map(|event| row(event, now)))
+        }
+        Output::Json => lines(events.map(|event| document(event, now))),
+    }
+}
+
+/// Whether a claim left the queue because it was granted. In a table, `left` would read as "gave up".
+fn is_served(event: &Transition, later: &[Transition]) -> bool {
+    let mut same_entry = later
+        .iter()
+        .take_while(|next| next.moment.slot == event.moment.slot);
+    event.what == What::Left
+        && same_entry
+            .find(|next| next.claim != event.claim)
+            .is_some_and(|next| next.what == What::Granted && next.holder == event.holder)
+}
+
+fn head() -> TablePrinter<7> {
+    TablePrinter::new(["AGO", "EVENT", "LOCK", "MODE", "CLAIM", "HOLDER", "WHY"])
+}
+
+fn row(event: &Transition, now: ClusterTime) -> [String; 7] {
+    let claim = match event.claim {
+        Claim::Grant(fence) => format!("fence {fence}"),
+        Claim::Ticket(ticket) => format!("ticket {ticket}"),
+    };
+    [
+        time(millis(now.since(event.stamp))),
+        event.what.name().to_owned(),
+        lock_name(&event.key),
+        mode(event.mode),
+        claim,
+        text(&event.holder),
+        event.cause.as_ref().map(cause).unwrap_or_default(),
+    ]
+}
+
+fn document(event: &Transition, now: ClusterTime) -> Value {
+    let (fence, ticket) = match event.claim {
+        Claim::Grant(fence) => (Some(fence.get()), None),
+        Claim::Ticket(ticket) => (None, Some(ticket.to_string())),
+    };
+    let cause = event.cause.as_ref();
+    let value = json!({
+        "event": event.what.name(),
+        "lock": event.key.to_string(),
+        "holder": crate::output::print::exact(&event.holder),
+        "fence": fence,
+        "ticket": ticket,
+        "lock_delay_ms": event.delay_ms,
+        "by": cause.map(|cause| crate::output::print::exact(&cause.by)),
+        "reason": cause.map(|cause| crate::output::print::exact(&cause.reason)),
+        "at": event.moment.to_string(),
+        "age_ms": millis(now.since(event.stamp)),
+    });
+    shared(value, event.mode)
+}
+
+fn moment(text: &str) -> Result<EventId, String> {
+    EventId::parse(text).ok_or_else(|| "expected a position such as 4711.2".to_owned())
+}
+
+fn events_count(text: &str) -> Result<usize, String> {
+    let count = values::number(text);
+    let count = count.filter(|count| (1..=HISTORY_PAGE_MAX).contains(count));
+    count.ok_or_else(|| format!("expected a number from 1 to {HISTORY_PAGE_MAX}"))
+}

@@ -1,0 +1,79 @@
+//! `tenure lock NAME -- CMD`: runs a command under a lock. `tenure work` does so for one item
+//! after another: see [`mod@work`].
+//!
+//! Four processes take part, each the parent of the next. All but the command run this binary:
+//!
+//! 1. The [`wrapper`], which the shell started, represents the command: it reports its signals to
+//!    the supervisor, and exits with the command's status. It may have inherited other children,
+//!    such as the filter in `> >(gzip)`, so it never ends a process.
+//! 2. The [`keeper`] holds the lock. It runs in its own session, so it renews the lock even while
+//!    the shell has stopped the job, and it ends the command before another client can get the lock.
+//! 3. The [`supervisor`] runs the command, forwards signals to it, and ends what it leaves running.
+//! 4. The [`command`] itself.
+//!
+//! The keeper and the supervisor are subreapers, and each starts a single child. So the command's
+//! processes are exactly their descendants, and if one of the two is killed, the other still finds
+//! them all.
+//!
+//! All four start while the lock is requested, and the command waits until the supervisor lets it
+//! begin. If one of the first three is killed, the command ends with all its descendants.
+
+use crate::args::{LockArgs, WorkArgs};
+use crate::output::exit::Exit;
+use clap::{Args as _, FromArgMatches as _};
+use std::ffi::OsString;
+use wrapper::Wrapper;
+
+mod at_least;
+mod channel;
+mod children;
+mod command;
+mod job_control;
+mod keeper;
+mod messages;
+mod process_tree;
+mod signals;
+mod supervisor;
+mod supervisor_handle;
+mod work;
+mod wrapper;
+
+/// Parses `lock …` alone. To build the parser for all other commands takes a millisecond, each time
+/// that a script runs a command. Returns `None` for other commands, for `--help` and for invalid
+/// arguments: the common parser handles those.
+pub(crate) fn parse_args(mut args: impl Iterator<Item = OsString>) -> Option<LockArgs> {
+    args.next().filter(|verb| verb == "lock")?;
+    let command = LockArgs::augment_args(clap::Command::new("lock").no_binary_name(true));
+    let matches = command.try_get_matches_from(args).ok()?;
+    LockArgs::from_arg_matches(&matches).ok()
+}
+
+/// Runs the command under the lock. Returns the exit status.
+pub(crate) async fn run(lock: &LockArgs) -> Result<u8, Exit> {
+    if lock.run.attached {
+        return keeper::run(lock).await;
+    }
+    let mut wrapper = Wrapper::new(&lock.run, lock.leave_running)?;
+    wrapper.run().await?.exit_code()
+}
+
+/// Runs the command for the items of a work queue. Returns the exit status.
+pub(crate) async fn work(work: &WorkArgs) -> Result<u8, Exit> {
+    match work.run.attached {
+        true => work::run_keeper(work).await,
+        false => work::run_wrapper(work).await,
+    }
+}
+
+/// Runs one of the helper processes, if this process was started as one. Returns the exit status.
+pub(crate) fn run_helper(mut args: impl Iterator<Item = OsString>) -> Option<Result<u8, Exit>> {
+    match args.next()?.to_str()? {
+        supervisor::SUPERVISE_ARG => Some(supervisor::run(&Vec::from_iter(args)).map(|()| 0)),
+        command::EXEC_ARG => {
+            let parent = args.next()?;
+            Some(command::exec_when_started(&parent, &Vec::from_iter(args)))
+        }
+        wrapper::INTERRUPT_ARG => Some(Ok(wrapper::raise_sigint())),
+        _ => None,
+    }
+}

@@ -1,0 +1,359 @@
+//! The process that holds the lock while the command runs.
+//!
+//! It ends the command before another client can get the lock (rule 39). It runs in its own
+//! session, so the terminal cannot suspend it. It releases the lock when the supervisor reports that
+//! no process of the command is left.
+
+use super::children::set_process_name;
+use super::messages::{CommandResult, CommandStart};
+use super::process_tree::descendant_of_other_user;
+use super::supervisor::sleep_until;
+use super::supervisor_handle::SupervisorHandle;
+use super::{at_least, signals};
+use crate::args::{ClaimArgs, LockArgs, RunArgs, Ttl, holder_name};
+use crate::commands::acquire::{claim, granted};
+use crate::connect::client::{SILENCE, options};
+use crate::connect::grant_end;
+use crate::output::exit::{Code, Exit};
+use crate::output::log;
+use crate::output::print::{holders, joined, text};
+use rustix::process::{Pid, getppid, setsid};
+use std::convert::Infallible;
+use std::future::pending;
+use std::io;
+use std::time::Duration;
+use tenure_client::{Client, Error, Explained, Guard, LockRequest, News, SessionOptions, codes};
+use tenure_core::base::limits::WAIT_MS_MAX;
+use tenure_core::base::time::HostTime;
+use tenure_rt::{clock, lease_clock, select};
+use tenure_server::console::stderr_writer;
+
+/// How long before the lock's deadline the command is asked to end. It is killed at half of this
+/// time. For a short ttl the time is a part of the ttl.
+const TERMINATE_MARGIN_MAX: Duration = Duration::from_secs(4);
+/// If a timer fires this much too late, the process or its machine was suspended.
+const SUSPENSION_THRESHOLD: Duration = Duration::from_secs(2);
+/// How long this process waits at its end for servers that do not answer.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+/// When to check for the first time whether the command runs as another user.
+const FIRST_USER_CHECK: Duration = Duration::from_millis(500);
+
+/// Runs as the keeper of `tenure lock`. Returns the exit status.
+pub(super) async fn run(lock: &LockArgs) -> Result<u8, Exit> {
+    run_with_supervisor(&lock.run, async |wrapper, supervisor| {
+        hold_lock(lock, wrapper, supervisor).await
+    })
+    .await
+}
+
+/// Starts the supervisor, detaches this process from the terminal and from signals that are meant
+/// for the command, and runs `hold` with the wrapper's number. Notices never wait for a full pipe.
+pub(super) async fn run_with_supervisor(
+    run: &RunArgs,
+    hold: impl AsyncFnOnce(Pid, &mut SupervisorHandle) -> Result<(), Exit>,
+) -> Result<u8, Exit> {
+    drop(signals::listen()?);
+    set_process_name("lock-keeper");
+    let orphaned = || Exit::system("the process that started this one has ended");
+    let wrapper = getppid().ok_or_else(orphaned)?;
+    let mut supervisor = SupervisorHandle::spawn(&run.command)?;
+    setsid().map_err(io::Error::from)?;
+    log::begin_notices(run.quiet)?;
+    let held = hold(wrapper, &mut supervisor).await;
+    supervisor.close().await?;
+    held?;
+    stderr_writer::flush();
+    Ok(0)
+}
+
+/// Takes the lock, and keeps it until the command has ended.
+async fn hold_lock(
+    lock: &LockArgs,
+    wrapper: Pid,
+    supervisor: &mut SupervisorHandle,
+) -> Result<(), Exit> {
+    let holder = holder_name::of(wrapper, lock.run.program());
+    let client = connect(lock, lock.claim.holder.as_ref().unwrap_or(&holder))?;
+    let wait = match (lock.try_once, lock.wait) {
+        (true, _) => Duration::ZERO,
+        (false, Some(wait)) => remaining_wait(wait, &lock.run),
+        (false, None) => Duration::from_millis(WAIT_MS_MAX),
+    };
+    let mut request = claim(&client, &lock.claim, holder);
+    if let Some(time) = lock.at_least {
+        request = request.ttl(at_least::ttl(time, lock.claim.ttl)?);
+    }
+    let dry_run = request.clone().wait(wait);
+    let request = match lock.grace {
+        Some(_) => request.in_session(),
+        None => request,
+    };
+    let outcome = select! { biased;
+        never = print_holder(dry_run, &lock.claim) => match never {},
+        outcome = request.wait(wait).acquire() => outcome,
+        result = supervisor.finished() => {
+            close_client(client).await; // leaves the queue
+            return match result {
+                CommandResult::Postponed => Ok(()),
+                _ => Err(Exit::new(Code::NotAcquired, "stopped while waiting for the lock")),
+            };
+        }
+    };
+    let keep_until = clock::now().plus(lock.at_least.unwrap_or_default());
+    if outcome
+        .as_ref()
+        .is_err_and(|error| is_skipped_quietly(lock, error))
+    {
+        return Err(Exit::new(Code::NotAcquired, ""));
+    }
+    let mut guard = granted(&client, outcome, &lock.claim).await?;
+    let start = CommandStart::default();
+    let mut command = GuardedCommand::start(&mut guard, supervisor, start, margin(lock));
+    command.expires = lock.claim.expires.is_some();
+    let result = command.wait().await;
+    // If an operator revoked the lock, it is released as soon as the command has ended.
+    if result.is_err() && !command.is_revoked() {
+        return result.map(drop);
+    }
+    let is_revoked = matches!(guard.news(), News::Revoked { .. });
+    let rest = match is_revoked || matches!(result, Ok(CommandResult::Postponed)) {
+        true => Duration::ZERO,
+        false => keep_until.since(clock::now()),
+    };
+    result.and(release(guard, client, rest).await)
+}
+
+/// Whether a quiet cron job is skipped. It has no message then, since cron would mail it.
+fn is_skipped_quietly(lock: &LockArgs, error: &Error) -> bool {
+    lock.at_least.is_some() && lock.run.quiet && (error.is(codes::HELD) || error.is(codes::LIMITED))
+}
+
+/// What is left of `--wait` after the wrapper was suspended. A wait that has passed still ends as a
+/// wait, with its own exit code.
+pub(super) fn remaining_wait(wait: Duration, run: &RunArgs) -> Duration {
+    let remaining = wait.saturating_sub(Duration::from_millis(run.waited_ms));
+    remaining.max(wait.min(Duration::from_millis(1)))
+}
+
+/// Lets the client finish its requests. Without a server the caller waits only briefly, and the
+/// lock ends with its ttl.
+pub(super) async fn close_client(client: Client) {
+    if clock::timeout(CLOSE_TIMEOUT, client.finish())
+        .await
+        .is_none()
+    {
+        tracing::debug!("no server answered the last requests");
+    }
+}
+
+/// How long before the deadline the command is asked to end.
+fn margin(lock: &LockArgs) -> Duration {
+    match (lock.claim.expires, lock.claim.ttl) {
+        (Some(ttl), _) | (None, Ttl::Lease(ttl)) => {
+            margin_for_ttl(ttl.min(lock.grace.unwrap_or(ttl)))
+        }
+        (None, Ttl::None) => Duration::ZERO,
+    }
+}
+
+/// How long before the end of a lease with this ttl the command is asked to end.
+pub(super) fn margin_for_ttl(ttl: Duration) -> Duration {
+    TERMINATE_MARGIN_MAX.min(ttl / 4)
+}
+
+/// Prints which client holds the lock, if it is not granted soon.
+async fn print_holder(request: LockRequest, claim: &ClaimArgs) -> Infallible {
+    clock::sleep(SILENCE).await;
+    let explain = async |request: LockRequest| request.explain().await.map(|seen| seen.value);
+    let Ok(Explained::Wait { by, .. }) = explain(request.clone()).await else {
+        return pending().await;
+    };
+    // Only the refusal of a claim that does not wait names the full limit.
+    if claim.limits.is_some()
+        && let Ok(Explained::Fail(no)) = explain(request.wait(Duration::ZERO)).await
+        && no.code == codes::LIMITED.number
+    {
+        eprintln!(
+            "tenure: waiting for a permit: {}{}",
+            no.text,
+            holders(&no.by)
+        );
+    } else if let Some(by) = by.first() {
+        let what = match (&*claim.names, &*claim.and, &claim.limits) {
+            ([one], [], None) => one.to_string(),
+            (_, _, None) => "one of its locks".to_owned(),
+            ([], [], Some(_)) => "a permit of a limit".to_owned(),
+            (_, _, Some(_)) => "one of its locks or limits".to_owned(),
+        };
+        let (holder, fence) = (text(&by.holder), by.fence);
+        eprintln!("tenure: waiting for {what}, held by {holder} under fence {fence}");
+    }
+    pending().await
+}
+
+/// The client that takes the lock. With `--grace` it has a session, and the lock lives with that.
+fn connect(lock: &LockArgs, holder: &str) -> Result<Client, Exit> {
+    let options = options(&lock.run.service, lock.claim.key.as_ref());
+    let options = match (lock.grace, lock.claim.ttl) {
+        (None, _) => options,
+        (Some(_), Ttl::None) => {
+            let why = "--grace cannot be used with --ttl none";
+            return Err(Exit::usage(why));
+        }
+        (grace, Ttl::Lease(ttl)) => options.session(SessionOptions {
+            ttl,
+            identifier: holder.to_owned(),
+            one_thread: false,
+            grace,
+        }),
+    };
+    Ok(Client::connect(options)?)
+}
+
+/// A lock, and the command that runs under it.
+pub(super) struct GuardedCommand<'a> {
+    guard: &'a mut Guard,
+    supervisor: &'a mut SupervisorHandle,
+    /// How long before the deadline the command is asked to end.
+    margin: Duration,
+    /// Whether the lock ends at a fixed time (`--expires`).
+    expires: bool,
+    has_warned_of_other_user: bool,
+}
+
+impl<'a> GuardedCommand<'a> {
+    /// Lets the command start, with the variables of the lock besides those of `start`.
+    pub(super) fn start(
+        guard: &'a mut Guard,
+        supervisor: &'a mut SupervisorHandle,
+        mut start: CommandStart,
+        margin: Duration,
+    ) -> Self {
+        start.environment.extend([
+            ("LOCK_NAME".to_owned(), guard.grant().key().to_string()),
+            ("LOCK_FENCE".to_owned(), guard.fence().to_string()),
+            ("LOCK_TOKEN".to_owned(), guard.proof().text().to_string()),
+        ]);
+        supervisor.start_command(start);
+        Self {
+            guard,
+            supervisor,
+            margin,
+            expires: false,
+            has_warned_of_other_user: false,
+        }
+    }
+
+    /// Whether the lock ends because an operator revoked it, and not because no server answers.
+    pub(super) fn is_revoked(&self) -> bool {
+        matches!(self.guard.news(), News::Revoked { until, last } if until == last)
+    }
+
+    /// Waits until all processes of the command have ended. Ends them and fails if the lock is lost,
+    /// or may be lost soon.
+    pub(super) async fn wait(&mut self) -> Result<CommandResult, Exit> {
+        let mut until = self.guard.until();
+        let (mut has_announced_revocation, mut check_user_at) =
+            (false, clock::now().plus(FIRST_USER_CHECK));
+        loop {
+            let terminate_at = until.map_or(HostTime::MAX, |until| before(until, self.margin));
+            select! { biased;
+                result = self.supervisor.finished() => return Ok(result),
+                news = self.guard.changed() => match news {
+                    News::Until(known) => {
+                        until = known;
+                        self.warn_of_other_user();
+                    }
+                    News::Revoked { until: known, last } => {
+                        until = Some(known);
+                        if !std::mem::replace(&mut has_announced_revocation, true) {
+                            let left = last.since(lease_clock::now()).as_secs();
+                            eprintln!("tenure: an operator revoked the lock: it ends in {left} s");
+                        }
+                    }
+                    News::Jeopardy => eprintln!("tenure: no server answers; the lock may be lost"),
+                    News::Lost(loss) => return Err(self.kill(format!("the lock was lost: {loss}")).await),
+                },
+                () = lease_clock::sleep_until(terminate_at) => {
+                    let late = lease_clock::now().since(terminate_at);
+                    self.supervisor.terminate_command();
+                    let until = until.unwrap_or(HostTime::MAX);
+                    select! { biased;
+                        _ = self.supervisor.finished() => {}
+                        () = lease_clock::sleep_until(before(until, self.margin / 2)) => {}
+                    }
+                    return Err(self.kill(self.termination_reason(late)).await);
+                }
+                () = sleep_until(check_user_at) => {
+                    check_user_at = HostTime::MAX;
+                    self.warn_of_other_user();
+                }
+            }
+        }
+    }
+
+    /// The reason why the command was asked to end. `late` is how much too late the timer fired.
+    fn termination_reason(&self, late: Duration) -> String {
+        let why = if self.is_revoked() {
+            "an operator revoked the lock"
+        } else if self.expires {
+            "the time of --expires has passed"
+        } else if late > SUSPENSION_THRESHOLD {
+            "this process or its machine was suspended"
+        } else {
+            "no server answered in time, or the API key or its permission was removed"
+        };
+        format!("{why}; the command was stopped before another client could get the lock")
+    }
+
+    /// Kills the command, since its lock is lost or may be.
+    async fn kill(&mut self, why: String) -> Exit {
+        let message = match &*self.supervisor.kill_command().await {
+            [] => why,
+            left => format!(
+                "{why}, AND {} STILL RUNS WITHOUT THE LOCK: this process may not end it. {SUDO_ADVICE}",
+                joined(left, ", ")
+            ),
+        };
+        Exit::new(Code::Lost, message)
+    }
+
+    /// Warns once if this process may have no right to end the command.
+    fn warn_of_other_user(&mut self) {
+        if !self.has_warned_of_other_user
+            && let Some(process) = descendant_of_other_user()
+        {
+            self.has_warned_of_other_user = true;
+            eprintln!(
+                "tenure: {process} runs as another user, so it can't be stopped if the lock is lost. {SUDO_ADVICE}"
+            );
+        }
+    }
+}
+
+/// Releases the lock, or lets it expire after `rest`. Fails if the lock was lost before.
+async fn release(guard: Guard, client: Client, rest: Duration) -> Result<(), Exit> {
+    let (key, fence) = (guard.grant().key().clone(), guard.fence());
+    let had_ended = match rest.is_zero() {
+        true => guard.release().await,
+        false => at_least::expire(guard, &client, rest).await,
+    };
+    let lost = match had_ended {
+        Ok(false) => None,
+        Ok(true) => grant_end::how(&client, key, fence).await,
+        Err(error) => {
+            eprintln!("tenure: the lock was not released: {error}");
+            None
+        }
+    };
+    close_client(client).await; // also closes its session
+    let lost = lost.map(|how| format!("the lock was lost before the command ended: {how}"));
+    lost.map_or(Ok(()), |why| Err(Exit::new(Code::Lost, why)))
+}
+
+const SUDO_ADVICE: &str = "Use `sudo tenure lock … -- CMD`, without sudo in CMD";
+
+fn before(when: HostTime, margin: Duration) -> HostTime {
+    let nanos = u64::try_from(margin.as_nanos()).unwrap_or(u64::MAX);
+    HostTime::from_nanos(when.as_nanos().saturating_sub(nanos))
+}

@@ -1,0 +1,186 @@
+//! Which signals the command gets, and how it gets each only once.
+//!
+//! The command is in the wrapper's process group, so that Ctrl-C, Ctrl-Z, `fg` and a service manager
+//! reach it as they would without a wrapper. A signal that was sent to the wrapper alone must be
+//! forwarded, but not one that was sent to the group. The system does not tell the two cases apart.
+//! So the supervisor is in the group too: a signal that both received was sent to the group.
+
+use super::process_tree::ignored_signals;
+use rustix::process::{Pid, Signal, kill_process};
+use rustix_libc_wrappers::process::SignalExt as _;
+use std::collections::{BTreeSet, VecDeque};
+use std::io;
+use std::time::Duration;
+use tenure_core::base::time::HostTime;
+use tenure_rt::signal::Signals;
+
+/// A service manager may signal one process after the other. It has reached all of them within
+/// this time.
+pub(super) const DELIVERY_WINDOW: Duration = Duration::from_millis(10);
+
+/// The signals that ask the command to end.
+const STOP_SIGNALS: [Signal; 4] = [Signal::HUP, Signal::INT, Signal::QUIT, Signal::TERM];
+
+/// The signals that a process cannot catch, or that concern only the process that gets them.
+const NOT_FORWARDED: [Signal; 11] = [
+    Signal::KILL,
+    Signal::STOP,
+    Signal::CHILD,
+    Signal::PIPE,
+    Signal::TTIN,
+    Signal::TTOU,
+    Signal::XFSZ,
+    Signal::ILL,
+    Signal::FPE,
+    Signal::SEGV,
+    Signal::BUS,
+];
+
+/// Starts to receive the signals that are forwarded. Those that this process ignores stay ignored,
+/// so that the command inherits that.
+pub(super) fn listen() -> io::Result<Signals> {
+    let ignored = ignored_signals();
+    let numbers = (1..=Signal::rt_max().as_raw().min(64)).filter(|it| ignored >> (it - 1) & 1 == 0);
+    let signals = numbers.filter_map(Signal::from_raw);
+    let mut signals = Vec::from_iter(signals.filter(|signal| !NOT_FORWARDED.contains(signal)));
+    // The order of pending signals is unknown. With SIGCONT last, no job stays suspended by mistake.
+    signals.sort_by_key(|signal| *signal == Signal::CONT);
+    Signals::listen(signals.into_iter().map(Signal::as_raw))
+}
+
+/// Whether this signal asks the command to end.
+pub(super) fn is_stop_signal(signal: i32) -> bool {
+    STOP_SIGNALS.map(Signal::as_raw).contains(&signal)
+}
+
+/// Whether this forwarded signal ends a process that does not handle it.
+pub(super) fn is_fatal_by_default(signal: i32) -> bool {
+    let others = [Signal::TSTP, Signal::CONT, Signal::URG, Signal::WINCH];
+    !others.map(Signal::as_raw).contains(&signal)
+}
+
+/// Sends a signal. Returns `false` if the process belongs to another user. A process that has ended
+/// counts as reached.
+pub(super) fn send(pid: Pid, signal: Signal) -> bool {
+    kill_process(pid, signal) != Err(rustix::io::Errno::PERM)
+}
+
+/// A signal that the wrapper received.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) struct WrapperSignal {
+    pub(super) signal: i32,
+    /// Whether it was sent to the whole process group.
+    pub(super) reached_group: bool,
+}
+
+/// Matches the signals that the wrapper reports with those that the supervisor receives.
+#[derive(Default)]
+pub(super) struct SignalMatcher {
+    /// The wrapper's signals, each with the time until which the supervisor may receive it too.
+    reported: VecDeque<(i32, HostTime)>,
+    /// The supervisor's signals that are not matched.
+    received: BTreeSet<i32>,
+    last_flush: u64,
+}
+
+impl SignalMatcher {
+    /// Records a signal of the supervisor. Returns the number for a flush of the wrapper's reports:
+    /// no timer can tell when they are complete, since the wrapper may be suspended.
+    pub(super) fn on_received(&mut self, signal: i32) -> u64 {
+        self.received.insert(signal);
+        self.last_flush += 1;
+        self.last_flush
+    }
+
+    /// Records a signal of the wrapper. `timeout` signals first its child and then the whole group,
+    /// so two that come at once count as one. As in the kernel, SIGCONT discards a SIGTSTP that is
+    /// still on its way.
+    pub(super) fn on_reported(&mut self, signal: i32, now: HostTime) {
+        if signal == Signal::CONT.as_raw() {
+            let discarded = Signal::TSTP.as_raw();
+            self.reported.retain(|(other, _)| *other != discarded);
+            self.received.remove(&discarded);
+        }
+        if !self.reported.iter().any(|(other, _)| *other == signal) {
+            self.reported.push_back((signal, now.plus(DELIVERY_WINDOW)));
+        }
+    }
+
+    /// Removes and returns the signals that only the supervisor received. Each would make a later
+    /// signal count as sent to the group, and the command would never get that one.
+    pub(super) fn on_flushed(&mut self, number: u64) -> Vec<i32> {
+        if number != self.last_flush {
+            return Vec::new();
+        }
+        let is_alone = |signal: &i32| self.reported.iter().all(|(it, _)| it != signal);
+        self.received.extract_if(.., is_alone).collect()
+    }
+
+    /// When to call [`Self::pop`].
+    pub(super) fn deadline(&self) -> HostTime {
+        self.reported.front().map_or(HostTime::MAX, |(_, at)| *at)
+    }
+
+    /// Takes the oldest signal of the wrapper.
+    pub(super) fn pop(&mut self) -> Option<WrapperSignal> {
+        let (signal, _) = self.reported.pop_front()?;
+        Some(WrapperSignal {
+            signal,
+            reached_group: self.received.remove(&signal),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{HostTime, Signal, SignalMatcher};
+
+    const USR1: i32 = 10;
+    const USR2: i32 = 12;
+
+    fn reached_group(matcher: &mut SignalMatcher, signal: i32) -> bool {
+        matcher.on_reported(signal, HostTime::from_nanos(0));
+        matcher.pop().expect("it was reported").reached_group
+    }
+
+    #[test]
+    fn a_signal_of_the_supervisor_matches_one_report() {
+        let mut matcher = SignalMatcher::default();
+        matcher.on_received(USR1);
+        assert!(!reached_group(&mut matcher, USR2));
+        assert!(reached_group(&mut matcher, USR1));
+        assert!(!reached_group(&mut matcher, USR1));
+    }
+
+    #[test]
+    fn a_signal_to_the_supervisor_alone_does_not_swallow_a_later_one() {
+        let mut matcher = SignalMatcher::default();
+        let flush = matcher.on_received(USR1);
+        assert_eq!(matcher.on_flushed(flush), [USR1]);
+        assert!(!reached_group(&mut matcher, USR1));
+    }
+
+    #[test]
+    fn sigcont_discards_a_sigtstp_that_is_not_forwarded_yet() {
+        let [suspend, resume] = [Signal::TSTP, Signal::CONT].map(Signal::as_raw);
+        let mut matcher = SignalMatcher::default();
+        matcher.on_received(suspend);
+        matcher.on_reported(suspend, HostTime::from_nanos(0));
+        matcher.on_reported(resume, HostTime::from_nanos(0));
+        assert_eq!(matcher.pop().map(|it| it.signal), Some(resume));
+        assert_eq!(matcher.pop(), None);
+        assert!(!reached_group(&mut matcher, suspend));
+    }
+
+    #[test]
+    fn a_flush_keeps_signals_that_came_after_it_or_were_reported() {
+        let mut matcher = SignalMatcher::default();
+        let earlier = matcher.on_received(USR2);
+        let later = matcher.on_received(USR1);
+        matcher.on_flushed(earlier);
+        matcher.on_reported(USR1, HostTime::from_nanos(0));
+        matcher.on_flushed(later);
+        assert!(reached_group(&mut matcher, USR1));
+        assert_eq!(matcher.pop(), None, "two reports at once are one signal");
+    }
+}

@@ -1,0 +1,439 @@
+//! The parent of the command. It starts the command when the keeper has the lock, forwards the
+//! wrapper's signals, and reports to both when no process of the command is left.
+//!
+//! It stays in the wrapper's process group and session. So it receives the signals that are sent to
+//! the group, and the kernel's rules for job control apply to the command as under a shell.
+//!
+//! Its standard input is a socket to the wrapper, and its standard output one to the keeper. When
+//! either is closed, it kills the command and all descendants.
+
+use super::channel::{Channel, receive_descriptor};
+use super::children::{ChildEvent, Children, adopt_orphans, set_process_name};
+use super::command::CommandProcess;
+use super::job_control::Job;
+use super::messages::{
+    CommandResult, CommandStart, FromKeeper, FromWrapper, Outcome, ToKeeper, ToWrapper,
+};
+use super::process_tree::{Process, descendants, kill_descendants};
+use super::signals::{self, DELIVERY_WINDOW, SignalMatcher, WrapperSignal};
+use crate::output::exit::Exit;
+use crate::output::print::joined;
+use rustix::process::{Signal, WaitStatus};
+use rustix::stdio::dup2_stdout;
+use rustix_libc_wrappers::process::SignalExt as _;
+use std::ffi::OsString;
+use std::io;
+use std::os::fd::AsFd as _;
+use std::os::unix::net::UnixStream;
+use std::time::Duration;
+use tenure_core::base::time::HostTime;
+use tenure_rt::signal::Signals;
+use tenure_rt::{block_on, clock, select};
+
+/// The argument with which this binary starts itself as the supervisor.
+pub(super) const SUPERVISE_ARG: &str = "__supervise";
+
+/// How long processes that the command left running may take to end by themselves, and again after
+/// SIGTERM.
+const LEFTOVER_GRACE: Duration = Duration::from_secs(1);
+
+/// Runs as the supervisor of `command`.
+pub(super) fn run(command: &[OsString]) -> Result<(), Exit> {
+    set_process_name("lock-supervisor");
+    Ok(block_on(async {
+        if let Some(supervisor) = Supervisor::new(command).await? {
+            supervisor.run().await;
+        }
+        io::Result::Ok(())
+    })??)
+}
+
+struct Supervisor {
+    wrapper: Channel<ToWrapper, FromWrapper>,
+    keeper: Channel<ToKeeper, FromKeeper>,
+    command: CommandProcess,
+    /// The command's entry in `/proc`.
+    process: Option<Process>,
+    children: Children,
+    signals: Signals,
+    matcher: SignalMatcher,
+    job: Job,
+    stop_timeout: Option<Duration>,
+    leave_running: bool,
+    /// Whether a stop signal has arrived, or the lock ends soon.
+    is_stopping: bool,
+    /// Which of the command's processes have had SIGTERM.
+    terminated: Terminated,
+    /// Whether the wrapper or the keeper is gone.
+    is_abandoned: bool,
+    /// When the command's processes are killed.
+    kill_at: HostTime,
+}
+
+#[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
+enum Terminated {
+    None,
+    ProcessGroup,
+    All,
+}
+
+/// What the supervisor reacts to, depending on how far the command has come.
+enum Event {
+    Granted(CommandStart),
+    Command(ChildEvent),
+    NoProcessLeft,
+    /// A signal has arrived here or at the wrapper.
+    SignalArrived(i32),
+    /// It is known whether a signal of the wrapper was sent to the whole group.
+    SignalMatched(WrapperSignal),
+    /// The command's processes were killed. Contains those that are still alive.
+    Killed(Vec<Process>),
+    Timeout,
+}
+
+impl Supervisor {
+    /// Returns `None` if the wrapper has ended.
+    async fn new(command: &[OsString]) -> io::Result<Option<Self>> {
+        let wrapper = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
+        let keeper = UnixStream::from(io::stdout().as_fd().try_clone_to_owned()?);
+        let (stdin, stdout) = (receive_descriptor(&wrapper)?, receive_descriptor(&wrapper)?);
+        let (Some(stdin), Some(stdout)) = (stdin, stdout) else {
+            return Ok(None);
+        };
+        dup2_stdout(stdout)?;
+        adopt_orphans()?;
+        let children = Children::watch()?;
+        // In this order, every signal to the group that arrives here reaches the command too.
+        let command = CommandProcess::spawn(command, stdin)?;
+        let signals = signals::listen()?;
+        let mut wrapper = Channel::new(wrapper)?;
+        let Some(FromWrapper::Setup(setup)) = wrapper.recv().await else {
+            return Ok(None);
+        };
+        Ok(Some(Self {
+            wrapper,
+            keeper: Channel::new(keeper)?,
+            process: Process::child(command.pid()),
+            command,
+            children,
+            signals,
+            matcher: SignalMatcher::default(),
+            job: Job::new(setup.wrapper),
+            stop_timeout: setup.stop_timeout,
+            leave_running: setup.leave_running,
+            is_stopping: false,
+            terminated: Terminated::None,
+            is_abandoned: false,
+            kill_at: HostTime::MAX,
+        }))
+    }
+
+    async fn run(mut self) {
+        let (outcome, result) = match self.wait_for_lock().await {
+            Ok(start) => {
+                let ended = self.run_command(&start).await;
+                if let Some(directory) = start.temporary_directory.filter(|_| self.is_abandoned) {
+                    drop(std::fs::remove_dir_all(directory));
+                }
+                ended
+            }
+            Err(Outcome::Postponed) => (Outcome::Postponed, CommandResult::Postponed),
+            Err(outcome) => (outcome, CommandResult::Cancelled),
+        };
+        self.keeper.send(&ToKeeper::Finished(result));
+        self.wrapper.send(&ToWrapper::Finished(outcome));
+        self.job.resume();
+    }
+
+    /// Waits until the command may start. A suspended wrapper must not keep others waiting, so it
+    /// leaves the queue at SIGTSTP. SIGSTOP can't be caught, and is noticed at the grant.
+    async fn wait_for_lock(&mut self) -> Result<CommandStart, Outcome> {
+        let outcome = loop {
+            match self.next_event(HostTime::MAX).await {
+                Event::Granted(_) if self.job.is_suspended() => break Outcome::Postponed,
+                Event::Granted(start) => return Ok(start),
+                // The kernel decides: it discards SIGTSTP in a group that no shell could continue.
+                Event::SignalArrived(signal) if signal == Signal::TSTP.as_raw() => {
+                    signals::send(self.command.pid(), Signal::TSTP);
+                }
+                Event::Command(ChildEvent::Stopped(signal)) if signal == Signal::TSTP.as_raw() => {
+                    break Outcome::Postponed;
+                }
+                Event::SignalArrived(signal) if signals::is_fatal_by_default(signal) => {
+                    break Outcome::NotStarted;
+                }
+                Event::Command(ChildEvent::Ended(_)) | Event::Killed(_) => {
+                    return Err(Outcome::NotStarted);
+                }
+                _ => {}
+            }
+        };
+        signals::send(self.command.pid(), Signal::KILL);
+        while self.children.next().await.is_some() {}
+        Err(outcome)
+    }
+
+    /// Runs the command until all its processes have ended.
+    async fn run_command(&mut self, start: &CommandStart) -> (Outcome, CommandResult) {
+        let started = self.command.start(start);
+        if let Err(error) = &started {
+            self.notify(format!("the command can't be started: {error}"));
+            signals::send(self.command.pid(), Signal::KILL);
+        }
+        let (status, was_killed) = self.wait_for_command().await;
+        let code = shell_status(status);
+        if started.is_err() || self.command.has_exec_failed() {
+            return (Outcome::ExecFailed(code), CommandResult::Cancelled);
+        }
+        // A signal to the whole group may end the command before it arrives here.
+        if code != 0
+            && start.input.is_some()
+            && let Some(signal) = clock::timeout(DELIVERY_WINDOW, self.signals.recv()).await
+        {
+            self.on_signal_received(signal);
+        }
+        let result = match code {
+            0 => CommandResult::Succeeded,
+            _ if self.is_stopping => CommandResult::Cancelled,
+            _ if self.is_abandoned => CommandResult::Failed(None),
+            _ => CommandResult::Failed(Some(code)),
+        };
+        if !was_killed && !self.leave_running {
+            self.end_leftovers().await;
+        }
+        match status.terminating_signal() == Some(Signal::INT.as_raw()) {
+            true => (Outcome::Interrupted, result),
+            false => (Outcome::Exited(code), result),
+        }
+    }
+
+    /// Forwards signals until the command ends. Returns its status, and whether it was killed
+    /// together with its descendants.
+    async fn wait_for_command(&mut self) -> (WaitStatus, bool) {
+        let mut was_killed = false;
+        loop {
+            match self.next_event(HostTime::MAX).await {
+                Event::Command(ChildEvent::Ended(status)) => {
+                    self.job.resume();
+                    return (status, was_killed);
+                }
+                Event::Command(ChildEvent::Stopped(signal)) => self.on_command_stopped(signal),
+                Event::Command(ChildEvent::Continued) => self.job.resume(),
+                Event::SignalMatched(signal) => self.forward(signal),
+                Event::Killed(survivors) => {
+                    was_killed = true;
+                    signals::send(self.command.pid(), Signal::KILL); // even if `/proc` hides it
+                    self.report_survivors(&survivors);
+                }
+                _ => {}
+            }
+        }
+    }
+
+    fn on_command_stopped(&mut self, signal: i32) {
+        // The kernel sends SIGHUP to a suspended job whose shell is gone, but not to a command that
+        // has left the job's group.
+        let by_terminal = [Signal::TTIN, Signal::TTOU].map(Signal::as_raw);
+        if !self.job.suspend() && by_terminal.contains(&signal) {
+            self.signal_command(Signal::HUP);
+            self.signal_command(Signal::CONT);
+        }
+    }
+
+    /// Sends a signal to the command, unless the command got it as a member of the group.
+    fn forward(&mut self, matched: WrapperSignal) {
+        let Some(signal) = Signal::from_raw(matched.signal) else {
+            return;
+        };
+        let process = self.process.as_ref();
+        let is_needed = match signal {
+            // The job was suspended again since.
+            Signal::CONT if self.job.is_suspended() => false,
+            // The keeper continues this process, so a SIGCONT here says nothing about the group.
+            Signal::CONT => {
+                self.job.on_continued();
+                process.inspect(|process| self.job.restore_terminal(process));
+                true
+            }
+            _ => !matched.reached_group || process.is_some_and(|it| !self.job.contains(it)),
+        };
+        if is_needed {
+            self.signal_command(signal);
+        }
+    }
+
+    fn signal_command(&mut self, signal: Signal) {
+        if !signals::send(self.command.pid(), signal) {
+            let number = signal.as_raw();
+            self.notify(format!(
+                "the command runs as another user: signal {number} can't be sent to it"
+            ));
+        }
+    }
+
+    /// Ends the processes that the command left running: they must not go on without the lock.
+    /// After a stop signal they have as much time as the command, which may have been only the
+    /// shell that started the real program.
+    async fn end_leftovers(&mut self) {
+        let after_grace = || clock::now().plus(LEFTOVER_GRACE);
+        if self.wait_for_leftovers(after_grace()).await {
+            return;
+        }
+        let names = joined(self.terminate(), ", ");
+        if !self.is_stopping {
+            self.kill_at = self.kill_at.min(after_grace());
+        }
+        if !names.is_empty() {
+            self.notify(match self.is_stopping {
+                true => format!("waiting for processes that the command left running: {names}"),
+                false => format!(
+                    "stopping processes that the command left running: {names}. --leave-running keeps them"
+                ),
+            });
+        }
+        self.wait_for_leftovers(HostTime::MAX).await;
+    }
+
+    /// Waits until no process is left that can be ended. Returns `false` at `deadline`.
+    async fn wait_for_leftovers(&mut self, deadline: HostTime) -> bool {
+        loop {
+            match self.next_event(deadline).await {
+                Event::NoProcessLeft => return true,
+                Event::Killed(survivors) => {
+                    self.report_survivors(&survivors);
+                    return true;
+                }
+                Event::SignalMatched(matched) if matched.signal == Signal::TSTP.as_raw() => {
+                    self.job.suspend();
+                }
+                Event::Timeout => return false,
+                _ => {}
+            }
+        }
+    }
+
+    /// Sends SIGTERM to each process that has not had it. SIGCONT lets suspended ones handle it.
+    /// Returns all processes.
+    fn terminate(&mut self) -> Vec<Process> {
+        let processes = descendants();
+        for process in &processes {
+            let has_had_it = match self.terminated {
+                Terminated::None => false,
+                Terminated::ProcessGroup => self.job.contains(process),
+                Terminated::All => true,
+            };
+            if !has_had_it {
+                process.signal(Signal::TERM);
+            }
+            process.signal(Signal::CONT);
+        }
+        self.terminated = Terminated::All;
+        processes
+    }
+
+    fn report_survivors(&mut self, survivors: &[Process]) {
+        if !survivors.is_empty() {
+            let names = joined(survivors, ", ");
+            self.notify(format!("{names} still runs: this user may not end it"));
+        }
+    }
+
+    fn notify(&mut self, text: String) {
+        self.keeper.send(&ToKeeper::Notice(text));
+    }
+
+    /// Waits for the next event, and does what is the same in every phase.
+    async fn next_event(&mut self, deadline: HostTime) -> Event {
+        loop {
+            select! { biased;
+                child = self.children.next() => match child {
+                    Some((pid, event)) if pid == self.command.pid() => return Event::Command(event),
+                    Some(_) => {}
+                    None => return Event::NoProcessLeft,
+                },
+                () = sleep_until(self.kill_at) => {
+                    self.kill_at = HostTime::MAX;
+                    return Event::Killed(kill_descendants(None).await);
+                }
+                signal = self.signals.recv() => {
+                    self.on_signal_received(signal);
+                    return Event::SignalArrived(signal);
+                }
+                message = self.wrapper.recv(), if !self.is_abandoned => match message {
+                    Some(FromWrapper::Signal(signal)) => {
+                        self.matcher.on_reported(signal, clock::now());
+                        self.start_stop_timeout(signal);
+                        return Event::SignalArrived(signal);
+                    }
+                    Some(FromWrapper::Flushed(number)) => self.on_flushed(number),
+                    Some(FromWrapper::Setup(_)) | None => self.on_abandoned(),
+                },
+                message = self.keeper.recv(), if !self.is_abandoned => match message {
+                    Some(FromKeeper::Start(start)) => return Event::Granted(start),
+                    Some(FromKeeper::Terminate) => {
+                        self.is_stopping = true;
+                        self.terminate();
+                    }
+                    None => self.on_abandoned(),
+                },
+                () = sleep_until(self.matcher.deadline()) => if let Some(signal) = self.matcher.pop() {
+                    return Event::SignalMatched(signal);
+                },
+                () = sleep_until(deadline) => return Event::Timeout,
+            }
+        }
+    }
+
+    fn on_signal_received(&mut self, signal: i32) {
+        let flush = self.matcher.on_received(signal);
+        self.wrapper.send(&ToWrapper::Flush(flush));
+        self.start_stop_timeout(signal);
+        if signal == Signal::TERM.as_raw() {
+            self.terminated = self.terminated.max(Terminated::ProcessGroup);
+        }
+    }
+
+    /// A signal to this process alone, as by `kill $PPID` in the command, is meant for the wrapper.
+    fn on_flushed(&mut self, number: u64) {
+        let alone = self.matcher.on_flushed(number).into_iter();
+        for signal in alone.filter_map(Signal::from_raw) {
+            if signal == Signal::TERM && self.terminated == Terminated::ProcessGroup {
+                self.terminated = Terminated::None;
+            }
+            // The keeper sends SIGCONT to this process alone. The wrapper misses a SIGTSTP to the
+            // group if it is suspended first, since SIGCONT discards that signal.
+            if signal != Signal::CONT && signal != Signal::TSTP {
+                self.job.signal_wrapper(signal);
+            }
+        }
+    }
+
+    /// Starts `--stop-timeout`, if this is a stop signal.
+    fn start_stop_timeout(&mut self, signal: i32) {
+        if signals::is_stop_signal(signal) {
+            self.is_stopping = true;
+            if let Some(timeout) = self.stop_timeout {
+                self.kill_at = self.kill_at.min(clock::now().plus(timeout));
+            }
+        }
+    }
+
+    fn on_abandoned(&mut self) {
+        (self.is_abandoned, self.kill_at) = (true, clock::now());
+    }
+}
+
+/// Waits until `when`, and without a timer if that is never.
+pub(super) async fn sleep_until(when: HostTime) {
+    match when {
+        HostTime::MAX => std::future::pending().await,
+        _ => clock::sleep_until(when).await,
+    }
+}
+
+/// The exit status as a shell reports it: for a signal, 128 plus its number.
+fn shell_status(status: WaitStatus) -> u8 {
+    let signal = || status.terminating_signal().map(|signal| signal + 128);
+    let code = status.exit_status().or_else(signal);
+    code.and_then(|code| u8::try_from(code).ok()).unwrap_or(1)
+}

@@ -1,0 +1,232 @@
+//! `tenure work QUEUE -- CMD`: runs a command for one item after another. Each run is that of
+//! `tenure lock`, with the item's channel as the lock.
+
+use super::keeper::{self, GuardedCommand, close_client};
+use super::messages::{CommandResult, CommandStart};
+use super::supervisor_handle::SupervisorHandle;
+use super::wrapper::{Wrapper, exit_by_sigint};
+use crate::args::{Service, WorkArgs, holder_name};
+use crate::commands::acquire::not_acquired;
+use crate::commands::items::channel_of;
+use crate::connect::client::service;
+use crate::connect::{grant_end, probe};
+use crate::output::exit::{Code, Exit};
+use crate::output::print::{at_most, millis, text};
+use reason_file::ReasonFile;
+use rustix::process::{Pid, Signal};
+use std::time::Duration;
+use tenure_client::{Client, Error, Failed, ItemGuard, ItemView, TakeRequest, codes};
+use tenure_core::base::limits::WAIT_MS_MAX;
+use tenure_core::base::time::HostTime;
+use tenure_rt::{clock, select};
+
+mod reason_file;
+
+/// The pause before a worker asks again for an item, or whether a server has its report.
+const RETRY_DELAY: Duration = Duration::from_millis(500);
+
+/// Runs as the wrapper. Returns the exit status.
+pub(super) async fn run_wrapper(work: &WorkArgs) -> Result<u8, Exit> {
+    let mut wrapper = Wrapper::new(&work.run, false)?;
+    if work.once {
+        return wrapper.run().await?.exit_code();
+    }
+    loop {
+        let result = wrapper.run().await?;
+        match result.stop_signal() {
+            Some(signal) if signal == Signal::INT.as_raw() => return Ok(exit_by_sigint()),
+            Some(_) => return Ok(0),
+            None if result.may_repeat() => {}
+            None => return result.exit_code(),
+        }
+    }
+}
+
+/// Runs as the keeper of one item. Returns the exit status.
+pub(super) async fn run_keeper(work: &WorkArgs) -> Result<u8, Exit> {
+    keeper::run_with_supervisor(&work.run, async |wrapper, supervisor| {
+        hold_item(work, wrapper, supervisor).await
+    })
+    .await
+}
+
+/// Takes an item, keeps it until the command has ended, and reports the result.
+async fn hold_item(
+    work: &WorkArgs,
+    wrapper: Pid,
+    supervisor: &mut SupervisorHandle,
+) -> Result<(), Exit> {
+    let client = service(&work.run.service)?;
+    let holder = work.holder.clone();
+    let holder = holder.unwrap_or_else(|| holder_name::of(wrapper, work.run.program()));
+    let taken = select! { biased;
+        taken = next_item(&client, &holder, work) => Some(taken?),
+        _ = supervisor.finished() => None,
+    };
+    let Some(mut taken) = taken else {
+        close_client(client).await; // ends the wait
+        return Ok(());
+    };
+    // A worker must also run where it can write no file, as in a read-only container.
+    let reasons = ReasonFile::create(taken.fence()).ok();
+    let (start, margin) = (
+        command_start(taken.item(), reasons.as_ref()),
+        keeper::margin_for_ttl(work.ttl),
+    );
+    let mut command = GuardedCommand::start(&mut taken, supervisor, start, margin);
+    match command.wait().await {
+        Ok(result) => {
+            let reason = reasons.and_then(|file| file.last_line());
+            report(client, taken, (result, reason), work).await
+        }
+        Err(exit) if command.is_revoked() => {
+            report(client, taken, (CommandResult::Cancelled, None), work).await?;
+            Err(exit)
+        }
+        Err(exit) => Err(exit),
+    }
+}
+
+fn request(client: &Client, work: &WorkArgs) -> TakeRequest {
+    let request = client.take(&work.queue).order(work.order).ttl(work.ttl);
+    let request = request.tolerates(work.tolerates.clone().unwrap_or_default());
+    match &work.selector {
+        Some(selector) => request.selector(selector.clone()),
+        None => request,
+    }
+}
+
+/// Waits for an item, also while no server answers.
+async fn next_item(client: &Client, holder: &str, work: &WorkArgs) -> Result<ItemGuard, Exit> {
+    let request = request(client, work).holder(holder);
+    let wait = work
+        .wait
+        .map(|wait| keeper::remaining_wait(wait, &work.run));
+    let end = wait.map_or(HostTime::MAX, |wait| clock::now().plus(wait));
+    let mut has_printed_outage = false;
+    loop {
+        let wait = end.since(clock::now());
+        let wait = wait.min(Duration::from_millis(WAIT_MS_MAX));
+        let error = match request.clone().wait(wait).acquire().await {
+            Ok(taken) => return Ok(taken),
+            Err(error) if clock::now() < end && is_transient(&error) => error,
+            Err(error) => return Err(not_acquired(&error)),
+        };
+        if error.is_no_service() && !std::mem::replace(&mut has_printed_outage, true) {
+            report_outage(client, &error, &work.run.service).await?;
+        }
+        clock::sleep(RETRY_DELAY).await;
+    }
+}
+
+/// Whether a later request may get an item as it is. The servers cancel a wait whose client was cut off
+/// for long, and a zone may be full or closed for a while: neither must end a pool of workers.
+fn is_transient(error: &Error) -> bool {
+    let is_late = matches!(error, Error::Failed(Failed::TooLate)) || error.is(codes::OVER);
+    let for_now = [
+        codes::NO_ITEM,
+        codes::CANCELLED,
+        codes::QUOTA,
+        codes::ZONE_CLOSED,
+    ];
+    is_late || error.is_no_service() || for_now.into_iter().any(|code| error.is(code))
+}
+
+/// Prints why no server answers. Fails if the worker's credentials have never fitted the servers.
+async fn report_outage(client: &Client, error: &Error, service: &Service) -> Result<(), Exit> {
+    let outage = probe::diagnose(&error.to_string(), &service.endpoints()).await;
+    let has_connected = client.config().is_some();
+    if outage.code == Code::NotPermitted && !has_connected {
+        return Err(outage);
+    }
+    eprintln!("tenure: the worker keeps trying, although {outage}");
+    Ok(())
+}
+
+fn command_start(item: &ItemView, reasons: Option<&ReasonFile>) -> CommandStart {
+    let path = reasons.map_or_else(|| "/dev/null".into(), ReasonFile::path);
+    let variables = [
+        ("ITEM_ID", item.id.to_string()),
+        ("ITEM_CHANNEL", channel_of(item)),
+        ("ITEM_ATTEMPT", item.attempts.to_string()),
+        ("ITEM_REASON_FILE", path.display().to_string()),
+    ];
+    CommandStart {
+        environment: variables.map(|(name, it)| (name.to_owned(), it)).into(),
+        input: Some(item.data.to_vec()),
+        temporary_directory: reasons.map(|file| file.directory().to_owned()),
+    }
+}
+
+/// Reports the result of the command. Fails if the item was lost before.
+async fn report(
+    client: Client,
+    taken: ItemGuard,
+    (result, reason): (CommandResult, Option<String>),
+    work: &WorkArgs,
+) -> Result<(), Exit> {
+    let (item, fence) = (taken.item().clone(), taken.fence());
+    let reported = match result {
+        CommandResult::Succeeded => taken.done().await,
+        CommandResult::Failed(status) => {
+            let reason = match status {
+                // What the command wrote until then does not explain this failure.
+                None => "the worker was killed".to_owned(),
+                Some(_) => {
+                    reason.unwrap_or_else(|| format!("{} failed", work.run.program().display()))
+                }
+            };
+            let next = taken.fail_with(&reason, status.map(i32::from)).await;
+            next.map(|next| print_failure(&item, status, next))
+        }
+        CommandResult::Cancelled | CommandResult::Postponed => {
+            taken.release().await.map(|had_ended| {
+                if !had_ended {
+                    eprintln!(
+                        "tenure: {} went back, and counts no attempt",
+                        describe(&item)
+                    );
+                }
+            })
+        }
+    };
+    let (id, channel) = (item.id, item.channel);
+    let lost = match reported {
+        Ok(()) => None,
+        Err(error) if error.is_no_service() => {
+            eprintln!("tenure: no server has the result of item {id} yet: {error}");
+            // The client repeats the report as long as it runs.
+            let answered = async {
+                while client.inspect(channel.clone()).await.is_err() {
+                    clock::sleep(RETRY_DELAY).await;
+                }
+            };
+            let waits = matches!(result, CommandResult::Succeeded | CommandResult::Failed(_));
+            if waits && clock::timeout(work.ttl, answered).await.is_none() {
+                let why = format!("no server got the result of item {id}: it may be repeated");
+                return Err(Exit::new(Code::Lost, why));
+            }
+            None
+        }
+        Err(error) if error.is(codes::NOT_HELD) => grant_end::how(&client, channel, fence).await,
+        Err(error) => return Err(error.into()),
+    };
+    close_client(client).await;
+    let lost = lost.map(|how| format!("item {id} was lost before the command ended: {how}"));
+    lost.map_or(Ok(()), |why| Err(Exit::new(Code::Lost, why)))
+}
+
+fn print_failure(item: &ItemView, status: Option<u8>, next: Option<Duration>) {
+    let next = match next {
+        None => "it has no attempts left".to_owned(),
+        Some(Duration::ZERO) => "a push has replaced it".to_owned(),
+        Some(pause) => format!("the next one is in {}", at_most(millis(pause))),
+    };
+    let status = status.map(|status| format!(" with exit status {status}"));
+    let (name, attempt, status) = (describe(item), item.attempts, status.unwrap_or_default());
+    eprintln!("tenure: {name} failed in attempt {attempt}{status}; {next}");
+}
+
+fn describe(item: &ItemView) -> String {
+    format!("item {} of {}", item.id, text(item.channel.to_string()))
+}

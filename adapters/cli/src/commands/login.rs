@@ -1,0 +1,230 @@
+//! `login` and `logout`: the saved API key that later commands use.
+
+use crate::args::{endpoint, http};
+use crate::connect::probe::is_native;
+use crate::connect::saved_login::{Login, LoginFile, NO_API_KEY, cluster_of, folder};
+use crate::output::exit::{Code, Exit};
+use crate::output::print::{self, list};
+use clap::Args;
+use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
+use serde_json::Value;
+use std::fs::{self, OpenOptions};
+use std::io::{self, IsTerminal as _, Write as _};
+use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
+use std::path::{Path, PathBuf};
+use tenure_client::Options;
+use tenure_core::base::values::{Address, bare};
+use tenure_rt::net::Dialer;
+use tenure_rt::spawn;
+use tenure_rt::tls::is_foreign;
+use tenure_server::client::{Ask, ask_at, text_at};
+
+/// The arguments of `login`.
+#[derive(Debug, Args)]
+pub(crate) struct LogIn {
+    /// A server or load balancer: a host, HOST:PORT with either port, or a URL. If a balancer's native port is not the one after
+    /// its HTTP port, give both addresses.
+    #[arg(value_name = "ADDRESS", required = true, value_delimiter = ',', value_parser = endpoint)]
+    at: Vec<String>,
+}
+
+/// Checks an API key at a server, and saves the key and the addresses of the servers.
+pub(crate) async fn login(login: &LogIn) -> Result<(), Exit> {
+    let folder = folder().ok_or_else(|| {
+        let what = "neither HOME nor XDG_CONFIG_HOME is set: use TENURE_API_KEY";
+        Exit::config(what)
+    })?;
+    let api_key = ask_for_key()?;
+    let dialer = cluster_of(&api_key).and_then(Dialer::trusting);
+    let dialer = dialer.ok_or_else(|| Exit::usage(NO_API_KEY))?;
+    let (at, native) = sort_ports(&dialer, &login.at).await?;
+    let ask = |path| Ask {
+        api_key: Some(&api_key),
+        ..Ask::get(path)
+    };
+    let silent = Exit::about(Code::NoService, &at);
+    let read = async |path| {
+        let (status, answer) = ask_at(&dialer, &at, &ask(path)).await.map_err(&silent)?;
+        if status != 200 {
+            let why = answer["detail"].as_str();
+            let why = why.unwrap_or("it refuses the API key");
+            let code = match status {
+                401 | 403 => Code::NotPermitted,
+                429 | 503 => Code::NoService,
+                _ => Code::Refused,
+            };
+            return Err(Exit::new(code, format!("{at}: {why}")));
+        }
+        Ok(answer)
+    };
+    let (me, cluster) = (read("/v1/me").await?, read("/v1/cluster").await?);
+    let known = LoginFile {
+        login: Login {
+            endpoints: endpoints(&dialer, &at, native, list(&cluster["servers"])).await,
+            api_key: api_key.clone(),
+        },
+        urls: vec![at.clone()],
+    };
+    let certificate = text_at(&dialer, &at, &ask("/ca.crt")).await;
+    let (status, authority) = certificate.map_err(&silent)?;
+    // The certificate of the cluster contains this name at every address, and each client that asks
+    // for the name gets it.
+    let url = match status {
+        200 => "https://tenure.internal".to_owned(),
+        _ => format!("http://{at}"),
+    };
+    let curl = save(&folder, &known, (status == 200).then_some((authority, &at)));
+    let curl = curl.map_err(Exit::about(Code::System, folder.display()))?;
+    print::line(format!(
+        "Logged in as {}. For curl:  curl -K {} {url}/v1/locks",
+        me["user"].as_str().unwrap_or("no user"),
+        curl.display()
+    ))
+}
+
+/// Returns the HTTP address, and the native ones among those that the user gave.
+async fn sort_ports(dialer: &Dialer, given: &[String]) -> Result<(String, Vec<String>), Exit> {
+    let (mut http, mut native) = (Vec::new(), Vec::new());
+    for at in given {
+        match is_native(dialer, at).await {
+            true => native.push(at.clone()),
+            false => http.push(at.clone()),
+        }
+    }
+    let below = native
+        .iter()
+        .filter_map(|at| Address::parse(at).ok()?.below());
+    http.extend(below.map(String::from));
+    let (mut failures, mut code) = (Vec::new(), Code::NoService);
+    for at in http {
+        match ask_at(dialer, &at, &Ask::get("/healthz")).await {
+            Ok(_) => return Ok((at, native)),
+            Err(error) => {
+                if is_foreign(&error) {
+                    code = Code::NotPermitted;
+                }
+                failures.push(format!("{at}: {error}"));
+            }
+        }
+    }
+    if !native.is_empty() {
+        let native = native.join(",");
+        failures.push(format!(
+            "{native} is the native port; add the HTTP address: tenure login {native},HOST:PORT"
+        ));
+    }
+    Err(Exit::new(code, failures.join("; ")))
+}
+
+/// The native addresses to save: the `given` ones or the one beside the HTTP address `at`, which may be those of a
+/// load balancer, and the servers' own if this machine reaches any of them.
+async fn endpoints(
+    dialer: &Dialer,
+    at: &str,
+    mut given: Vec<String>,
+    servers: &[Value],
+) -> Vec<String> {
+    let serving = servers
+        .iter()
+        .filter(|server| server["role"] != "quorum-only");
+    let own: Vec<String> = serving
+        .filter_map(|server| server["client"].as_str().map(str::to_owned))
+        .collect();
+    if servers.iter().any(|server| server["http"] == at) {
+        return own;
+    }
+    let check = |at: &String| {
+        let (dialer, at) = (dialer.clone(), at.clone());
+        spawn(async move { is_native(&dialer, &at).await })
+    };
+    let checks: Vec<_> = own.iter().map(check).collect();
+    let beside = http(at).ok().as_ref().and_then(Options::native_beside);
+    if let Some(beside) = beside.map(String::from).filter(|_| given.is_empty())
+        && is_native(dialer, &beside).await
+    {
+        given.push(beside);
+    }
+    for check in checks {
+        if check.await.unwrap_or(false) {
+            given.retain(|at| !own.contains(at));
+            return [given, own].concat();
+        }
+    }
+    if given.is_empty() {
+        eprintln!(
+            "tenure: warning: no server's native port answers from here, so commands such as `tenure lock` will fail. Behind a load balancer, give both of its addresses: tenure login {at},HOST:PORT"
+        );
+        return own;
+    }
+    given
+}
+
+/// Removes the saved API key.
+pub(crate) fn logout() -> Result<(), Exit> {
+    let Some(folder) = folder() else {
+        return Ok(());
+    };
+    for name in ["login", "curl"] {
+        match fs::remove_file(folder.join(name)) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error.into()),
+            Ok(()) | Err(_) => {}
+        }
+    }
+    Ok(())
+}
+
+/// Reads the API key from standard input, without echo on a terminal.
+fn ask_for_key() -> io::Result<String> {
+    let input = io::stdin();
+    let mut line = String::new();
+    if !input.is_terminal() {
+        input.read_line(&mut line)?;
+        return Ok(bare(&line).to_owned());
+    }
+    eprintln!("API key (it is not shown): ");
+    let before = tcgetattr(&input)?;
+    let mut silent = before.clone();
+    // Signals are off too: if one ended the process here, the terminal would stay without echo.
+    let modes = LocalModes::ECHO | LocalModes::ISIG;
+    silent.local_modes.remove(modes);
+    tcsetattr(&input, OptionalActions::Flush, &silent)?;
+    let read = input.read_line(&mut line);
+    tcsetattr(&input, OptionalActions::Flush, &before)?;
+    read?;
+    Ok(bare(&line).to_owned())
+}
+
+/// Writes the files for later commands and for curl, readable by this account only. Returns the
+/// file for curl.
+fn save(
+    folder: &Path,
+    saved: &LoginFile,
+    authority: Option<(String, &str)>,
+) -> io::Result<PathBuf> {
+    let mut private = fs::DirBuilder::new();
+    private.recursive(true).mode(0o700).create(folder)?;
+    let mut curl = format!(
+        "header = \"Authorization: Bearer {}\"\n",
+        saved.login.api_key
+    );
+    if let Some((authority, at)) = authority {
+        let file = folder.join("ca.crt");
+        write_own(&file, authority.as_bytes())?;
+        curl += &format!(
+            "cacert = \"{}\"\nconnect-to = \"tenure.internal:443:{at}\"\n",
+            file.display()
+        );
+    }
+    write_own(&folder.join("curl"), curl.as_bytes())?;
+    write_own(&folder.join("login"), &serde_json::to_vec(saved)?)?;
+    Ok(folder.join("curl"))
+}
+
+/// Writes a file that only its owner can read. The file gets its name when it is complete.
+fn write_own(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    let unfinished = path.with_extension(format!("{}.new", std::process::id()));
+    let mut options = OpenOptions::new();
+    let new = options.write(true).create(true).truncate(true).mode(0o600);
+    new.open(&unfinished)?.write_all(bytes)?;
+    fs::rename(unfinished, path)
+}

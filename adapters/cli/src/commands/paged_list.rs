@@ -1,0 +1,60 @@
+//! Prints the lists of limits, work queues and items, page by page.
+
+use crate::args::{selector, sort_order};
+use crate::connect::client::answered;
+use crate::output::exit::Exit;
+use crate::output::print::{Output, lines};
+use crate::output::table::TablePrinter;
+use clap::Args;
+use serde_json::Value;
+use tenure_client::{Error, Key, Order, Paging, RowPage, Seen, Selector};
+
+/// A row of a list with `N` columns.
+pub(crate) trait ListRow<const N: usize> {
+    const HEAD: [&'static str; N];
+
+    fn cells(&self) -> [String; N];
+
+    fn json(&self) -> Value;
+
+    /// The key after which the next page begins.
+    fn after(&self) -> Key;
+}
+
+/// The options that select and sort the rows of a list.
+#[derive(Debug, Args)]
+pub(crate) struct ListArgs {
+    /// Only rows with matching pairs, such as 'kind=web,name!=cart'.
+    #[arg(long, value_name = "CONDITION", value_parser = selector(), overrides_with = "selector")]
+    selector: Option<Selector>,
+    /// Sort by pairs, such as 'kind,-name'.
+    #[arg(long, value_name = "NAMES", value_parser = sort_order(), overrides_with = "sort")]
+    sort: Option<Order>,
+}
+
+impl ListArgs {
+    /// Prints all pages that `read` returns.
+    pub(crate) async fn print<const N: usize, T: ListRow<N>>(
+        &self,
+        output: Output,
+        read: impl AsyncFn(Paging) -> Result<Seen<RowPage<T>>, Error>,
+    ) -> Result<(), Exit> {
+        let mut table = TablePrinter::new(T::HEAD);
+        let mut paging = Paging {
+            selector: self.selector.clone(),
+            order: self.sort.clone().unwrap_or_default(),
+            ..Paging::default()
+        };
+        loop {
+            let page = answered(read(paging.clone())).await?.value;
+            match output {
+                Output::Table => table.page(page.rows.iter().map(T::cells))?,
+                Output::Json => lines(page.rows.iter().map(T::json))?,
+            }
+            match page.rows.last() {
+                Some(last) if page.more => paging.after = Some(last.after()),
+                Some(_) | None => return Ok(()),
+            }
+        }
+    }
+}

@@ -1,0 +1,138 @@
+//! `renew`: renews a lock, or changes its mode. `resize`: changes the number of permits. `cancel`:
+//! ends the wait of a claim.
+
+use crate::args::{
+    ADVANCED, GrantProofArgs, Service, Share, Trial, Ttl, ViewArgs, duration, name, part, ttl,
+};
+use crate::commands::acquire::{explained, lost_or, not_acquired, proved, with_holders};
+use crate::connect::client::service;
+use crate::output::exit::Exit;
+use crate::output::print::{self, Output, line};
+use clap::Args;
+use std::time::Duration;
+use tenure_client::{Ask, Client, Key, Part, Parts, Proof, TicketId};
+use tenure_core::base::limits::PERMITS_MAX;
+
+/// The arguments of `renew`.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  tenure renew deploy/prod --token …                               # restart the ttl
+  tenure renew deploy/prod --token … --shared                      # let others share it
+  tenure renew deploy/prod --token … --mode exclusive --wait 1m    # hold it alone again
+An upgrade to a stronger mode prints a new token and a new fencing token. Use these from then on.")]
+pub(crate) struct RenewArgs {
+    #[command(flatten)]
+    grant: GrantProofArgs,
+    /// New ttl, counted from now. Default: the one that the lock was taken with.
+    #[arg(long, short = 't', value_name = "TIME", value_parser = ttl, conflicts_with = "Share")]
+    ttl: Option<Ttl>,
+    /// Number of the last renewal, or 0 if there was none. Required to make the lock expire earlier than it would.
+    #[arg(long, value_name = "NUMBER", requires = "ttl", help_heading = ADVANCED)]
+    follows: Option<u32>,
+    #[command(flatten)]
+    share: Share,
+    /// Also change the mode of this lock of the same claim, such as shared:queue/in. May be repeated.
+    #[arg(long, value_name = "MODE:NAME", value_parser = part, requires = "Share", help_heading = ADVANCED)]
+    and: Vec<Part>,
+    /// Maximum time to wait for other holders. Default: do not wait.
+    #[arg(long, short, value_name = "TIME", value_parser = duration, requires = "Share")]
+    wait: Option<Duration>,
+    #[command(flatten)]
+    trial: Trial,
+    #[command(flatten)]
+    view: ViewArgs,
+}
+
+/// The arguments of `resize`.
+#[derive(Debug, Args)]
+pub(crate) struct ResizeArgs {
+    /// Name of a semaphore (`tenure acquire --permits 2/5`).
+    #[arg(value_name = "NAME", value_parser = name)]
+    name: Key,
+    /// New number of permits. Holders keep theirs; new claims wait until they fit.
+    #[arg(value_name = "CAPACITY", value_parser = clap::value_parser!(u32).range(1..=i64::from(PERMITS_MAX)))]
+    capacity: u32,
+    #[command(flatten)]
+    trial: Trial,
+    #[command(flatten)]
+    service: Service,
+}
+
+/// The arguments of `cancel`.
+#[derive(Debug, Args)]
+pub(crate) struct CancelArgs {
+    /// Ticket of the waiting claim, from `tenure show` or `tenure queue`.
+    #[arg(value_name = "TICKET")]
+    ticket: u64,
+    #[command(flatten)]
+    trial: Trial,
+    #[command(flatten)]
+    service: Service,
+}
+
+pub(crate) async fn renew(renew: &RenewArgs) -> Result<(), Exit> {
+    let (client, proof) = proved(&renew.grant, &renew.view.service)?;
+    if let Some(mode) = renew.share.mode() {
+        let key = renew.grant.name.clone();
+        let parts = [&[Part { key, mode }], &*renew.and].concat();
+        let parts = Parts::new(parts).map_err(Exit::usage)?;
+        return convert(renew, &client, proof, parts).await;
+    }
+    let ttl = match renew.ttl {
+        None => None,
+        Some(Ttl::Lease(ttl)) => Some(ttl),
+        Some(Ttl::None) => {
+            let why = "a renewal needs a ttl: release the lock, and take it again with --ttl none";
+            return Err(Exit::usage(why));
+        }
+    };
+    if renew.trial.explain {
+        let ttl_ms = ttl.map(print::millis);
+        return explained(&client, Ask::Renew { proof, ttl_ms }, renew.view.output).await;
+    }
+    let renewal = client.renew_following(proof, ttl, renew.follows).await;
+    let renewal = renewal.map_err(|error| lost_or(&error, with_holders))?;
+    print::renewed(&renew.grant.name, &renewal, renew.view.output)
+}
+
+/// Converts the lock. If the claim wants more than it has, it gets a new grant, whose token is
+/// printed.
+async fn convert(
+    renew: &RenewArgs,
+    client: &Client,
+    proof: Proof,
+    parts: Parts,
+) -> Result<(), Exit> {
+    let wait = renew.wait.unwrap_or_default();
+    let (fence, output) = (proof.fence, renew.view.output);
+    if renew.trial.explain {
+        let ask = Ask::Convert(proof.convert(parts, print::millis(wait)));
+        return explained(client, ask, output).await;
+    }
+    let converted = client.convert(proof, parts.clone(), wait).await;
+    match converted.map_err(|error| lost_or(&error, not_acquired))? {
+        Some((grant, proof)) => print::grant(&grant, &proof.text(), output),
+        None => print::converted(&parts, fence, output),
+    }
+}
+
+pub(crate) async fn resize(resize: &ResizeArgs) -> Result<(), Exit> {
+    let client = service(&resize.service)?;
+    let (key, capacity) = (resize.name.clone(), resize.capacity);
+    if resize.trial.explain {
+        return explained(&client, Ask::Resize { key, capacity }, Output::Table).await;
+    }
+    client.resize(key, capacity).await?;
+    line(format!("Capacity: {capacity} permits."))
+}
+
+pub(crate) async fn cancel(cancel: &CancelArgs) -> Result<(), Exit> {
+    let client = service(&cancel.service)?;
+    let ticket = TicketId::new(cancel.ticket);
+    if cancel.trial.explain {
+        return explained(&client, Ask::Cancel { ticket }, Output::Table).await;
+    }
+    client.cancel(ticket).await?;
+    line("Cancelled.")
+}

@@ -1,0 +1,462 @@
+//! `tenure serve`: runs one server in this process.
+
+use crate::args::{DEFAULT_ENDPOINTS, Serve};
+use crate::commands::serve::dev_cluster::DevServers;
+use crate::connect::saved_login::Login;
+use crate::output::exit::{Code, Exit};
+use crate::output::log;
+use crate::output::print::joined;
+use rustix::time::{ClockId, clock_gettime};
+use std::io::Write as _;
+use std::ops::ControlFlow;
+use std::path::Path;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use tenure_core::base::values::{Address, Invitation};
+use tenure_core::node::output::Halt;
+use tenure_core::wire::peer::HelloRefusal;
+use tenure_rt::signal::StopSignals;
+use tenure_rt::sync::{Notify, watch};
+use tenure_rt::{clock, lock, select, spawn, standby};
+use tenure_server::console::{shell_quote, stderr_writer};
+use tenure_server::notify::{Notifier, Reporter};
+use tenure_server::settings::path_in;
+use tenure_server::{
+    BootstrapError, ClusterSource, Counting, HostError, Join, JoinCredential, JoinError, Server,
+    Settings, StartError, Status, TokenKey,
+};
+
+pub(crate) mod dev_cluster;
+
+pub(crate) fn run(serve: &Serve) -> Result<(), Exit> {
+    log::begin(serve.log_format, if serve.dev { "warn" } else { "info" })?;
+    // A process that was started as /proc/self/exe is named `exe`.
+    if serve.attached && std::fs::write("/proc/self/comm", "tenure").is_err() {
+        tracing::debug!("this process can't change its name");
+    }
+    let ended = run_logged(serve);
+    stderr_writer::flush();
+    ended
+}
+
+fn run_logged(serve: &Serve) -> Result<(), Exit> {
+    let webhook = serve.notify.webhook()?;
+    if serve.dev && serve.member.is_none() && serve.servers > 1 {
+        return dev_cluster::run(serve);
+    }
+    let (mut settings, mut banner) = settings(serve)?;
+    settings.look_every = serve.look_every.unwrap_or(settings.look_every);
+    let parent = serve.attached.then(Parent::attend);
+    settings.webhook = webhook.or(settings.webhook);
+    let notifier = Notifier::start()?;
+    let added = notifier.add_webhook(&settings);
+    added.map_err(Exit::about(Code::Config, "notify"))?;
+    let mut patience = Duration::ZERO;
+    loop {
+        // Each start has its own runtime, which closes everything that the previous start had open.
+        let observers = (parent.as_deref(), notifier.reporter());
+        let served = one(serve, &settings, banner.take(), observers, patience);
+        if standby::block_on(served)??.is_break() {
+            return Ok(());
+        }
+        settings = settings.again();
+        patience = AGAIN_PATIENCE;
+    }
+}
+
+/// How long a server that is opened again waits for its own addresses.
+const AGAIN_PATIENCE: Duration = Duration::from_secs(5);
+const AGAIN_PAUSE: Duration = Duration::from_millis(20);
+
+/// The settings according to the arguments, and the text to print once the server runs.
+fn settings(serve: &Serve) -> Result<(Settings, Option<String>), Exit> {
+    for (flag, path) in [
+        ("--config", &serve.config),
+        ("--data", &serve.data),
+        ("--restore", &serve.restore),
+        ("--token-file", &serve.token_file),
+        ("--token-key", &serve.token_key),
+    ] {
+        let Some(path) = path else { continue };
+        path_in(Path::new(""), path).map_err(Exit::about(Code::Usage, flag))?;
+    }
+    if let Some(listen) = &serve.listen {
+        let data = serve.data.clone().unwrap_or_default();
+        let origin = origin(serve)?;
+        let token_key = token_key(serve, &data, &origin)?;
+        let at = (listen, serve.advertise.as_deref());
+        let mut settings = Settings::at(at, origin, data, token_key).map_err(Exit::config)?;
+        settings.names.clone_from(&serve.names);
+        settings.require_keys = serve.require_keys;
+        settings.member.location = serve.location.clone().unwrap_or_default();
+        let founds = serve.bootstrap || serve.restore.is_some();
+        let founded = founds.then(|| founded(&settings));
+        return Ok((settings, founded));
+    }
+    if let Some(path) = &serve.config {
+        let mut settings = Settings::load(path).map_err(Exit::config)?;
+        if serve.bootstrap {
+            let founds = settings.bootstrap();
+            founds.map_err(Exit::about(Code::Config, path.display()))?;
+        }
+        if let Some(backup) = &serve.restore {
+            let restores = settings.restore(backup.clone());
+            restores.map_err(Exit::about(Code::Config, path.display()))?;
+        }
+        if let ClusterSource::Join(join) = origin(serve)? {
+            let joins = settings.join(join);
+            joins.map_err(Exit::about(Code::Config, path.display()))?;
+        }
+        return Ok((settings, None));
+    }
+    if serve.restore.is_some() {
+        let what = "--restore needs --listen HOST:PORT and --data DIR, or --config FILE";
+        return Err(Exit::usage(what));
+    }
+    if !serve.dev {
+        let what = "add --dev for a development server, or --config FILE for a member of a cluster";
+        return Err(Exit::usage(what));
+    }
+    let dev = DevServers::of(serve);
+    let Some(member) = serve.member else {
+        let mut settings = Settings::dev(&dev.data, serve.port);
+        settings.tls = serve.tls;
+        let banner = banner("one development server", &settings);
+        return Ok((settings, Some(banner)));
+    };
+    let servers = serve.servers;
+    if member == 0 || member > servers {
+        let message = format!("--member {member}: expected a number from 1 to {servers}");
+        return Err(Exit::config(message));
+    }
+    let settings = dev.settings(member);
+    let name = format!("development server {member} of {servers}");
+    let banner = banner(&name, &settings);
+    Ok((settings, (!serve.attached).then_some(banner)))
+}
+
+/// The token key from the arguments. Without one, the key that the server made when it founded its
+/// cluster.
+fn token_key(serve: &Serve, data: &Path, origin: &ClusterSource) -> Result<TokenKey, Exit> {
+    match (&serve.token_key, origin) {
+        (Some(file), _) => Ok(TokenKey::Shared(file.clone())),
+        (None, ClusterSource::Join(join)) if join.needs_key(data, serve.require_keys) => {
+            if data.join("superblock").exists() {
+                let own = TokenKey::own(data);
+                let key = own.path().display();
+                return Err(Exit::config(format!(
+                    "token key {key} does not exist: put it back, or copy it from another server. If it is \
+                     in another place, add --token-key FILE"
+                )));
+            }
+            let what = "--join needs --token-key FILE: copy this file from another member";
+            Err(Exit::usage(what))
+        }
+        (None, _) => Ok(TokenKey::own(data)),
+    }
+}
+
+fn origin(serve: &Serve) -> Result<ClusterSource, Exit> {
+    if serve.bootstrap {
+        return Ok(ClusterSource::Bootstrap(None));
+    }
+    if let Some(backup) = &serve.restore {
+        return Ok(ClusterSource::Restore(backup.clone()));
+    }
+    if serve.join.is_empty() {
+        return Ok(ClusterSource::Remembered);
+    }
+    let file = serve.token_file.clone().map(JoinCredential::TokenFile);
+    Ok(ClusterSource::Join(Join {
+        addresses: serve.join.iter().map(Address::to_string).collect(),
+        proof: match &serve.invite {
+            Some(said) => Some(invitation(said)?),
+            None => file,
+        },
+    }))
+}
+
+/// An invitation, or `@` and a file that contains one. With a file, the list of processes does not
+/// show the secret.
+fn invitation(said: &str) -> Result<JoinCredential, Exit> {
+    if let Some(file) = said.strip_prefix('@') {
+        return Ok(JoinCredential::TokenFile(file.into()));
+    }
+    let what = "--invite: not an invitation: `tenure member invite` prints one, tnr_…_…";
+    let invitation = Invitation::parse(said).map(JoinCredential::Invitation);
+    invitation.ok_or_else(|| Exit::usage(what))
+}
+
+/// The next step for an operator who has founded a cluster.
+fn founded(settings: &Settings) -> String {
+    let (version, data) = (
+        env!("CARGO_PKG_VERSION"),
+        shell_quote::word(settings.data.display()),
+    );
+    format!(
+        "Tenure {version}: new cluster, TLS on. Next: tenure member invite --count 2 --root {data}\n"
+    )
+}
+
+/// The warning for an operator who has founded a cluster on loopback.
+fn founded_without_tls() -> String {
+    format!(
+        "Tenure {}: new cluster on loopback, no TLS: every local program has full access. For TLS and API keys, \
+         start with --require-keys, or with another address than loopback\n",
+        env!("CARGO_PKG_VERSION")
+    )
+}
+
+/// Runs one server until an operator or a signal stops it, or until its role changes. In the second
+/// case it continues: it is opened again at once. `patience` is how long its addresses may still be
+/// in use.
+async fn one(
+    serve: &Serve,
+    settings: &Settings,
+    banner: Option<String>,
+    (parent, reporter): (Option<&Parent>, &Reporter),
+    patience: Duration,
+) -> Result<ControlFlow<()>, Exit> {
+    log::name(settings.member.node);
+    let mut stop = StopSignals::listen()?;
+    let mut asked = std::pin::pin!(async {
+        select! { biased;
+            () = stop.asked() => {}
+            () = Parent::is_gone(parent) => {}
+        }
+        reporter.stops();
+    });
+    let server = select! { biased;
+        started = start(settings, reporter, patience) => started.map_err(|error| not_started(serve, error))?,
+        () = &mut asked => return Ok(ControlFlow::Break(())),
+    };
+    log::name(server.id()); // a server that has just joined knows its number now
+    match banner {
+        Some(banner) if serve.dev || server.has_tls() => print(&banner),
+        Some(_) => print(&founded_without_tls()),
+        None => {}
+    }
+    let sender = server.sender();
+    if let Some(parent) = parent {
+        drop(spawn(report(server.status())));
+        *lock(&parent.counting) = Some(server.counting());
+    }
+    let mut run = std::pin::pin!(server.run());
+    let (ended, was_asked) = select! { biased;
+        ended = &mut run => (ended, false),
+        () = &mut asked => {
+            sender.stop().await;
+            (run.await, true)
+        }
+    };
+    match ended {
+        Ok(()) => Ok(ControlFlow::Break(())),
+        Err(HostError::Halt(Halt::Role { .. })) if was_asked => Ok(ControlFlow::Break(())),
+        Err(HostError::Halt(Halt::Role { epoch })) => {
+            tracing::info!(%epoch, "the role of this server has changed: it restarts itself");
+            reporter.starts();
+            Ok(ControlFlow::Continue(()))
+        }
+        Err(error) => Err(stopped(error)),
+    }
+}
+
+async fn start(
+    settings: &Settings,
+    reporter: &Reporter,
+    patience: Duration,
+) -> Result<Server, StartError> {
+    let until = clock::now().plus(patience);
+    loop {
+        match Server::start_reporting(settings, reporter).await {
+            Err(StartError::Listen { .. }) if clock::now() < until => {
+                clock::sleep(AGAIN_PAUSE).await;
+            }
+            started => return started,
+        }
+    }
+}
+
+/// The parent process, which is at the other end of standard input.
+#[derive(Default)]
+struct Parent {
+    /// The disk counters, once the disk is open.
+    counting: Mutex<Option<Counting>>,
+    gone: Notify,
+}
+
+impl Parent {
+    /// Starts to read from the parent process.
+    fn attend() -> Arc<Self> {
+        let parent = Arc::<Self>::default();
+        let shared = Arc::clone(&parent);
+        std::thread::spawn(move || {
+            // The thread ends with the parent process, in whatever way that ends.
+            for line in std::io::stdin().lines().map_while(Result::ok) {
+                let counting = lock(&shared.counting).clone();
+                if let Some(counting) = counting.filter(|_| line == "counters") {
+                    print(&counters(&counting));
+                }
+            }
+            shared.gone.notify_one();
+        });
+        parent
+    }
+
+    /// Waits until the parent process has ended. Without a parent this waits forever.
+    async fn is_gone(parent: Option<&Self>) {
+        match parent {
+            Some(parent) => parent.gone.notified().await,
+            None => std::future::pending().await,
+        }
+    }
+}
+
+fn stopped(error: HostError) -> Exit {
+    let code = match &error {
+        HostError::Removed(_) | HostError::Halt(Halt::Removed { .. }) => Code::NotPermitted,
+        HostError::Superseded(_) => Code::Config,
+        HostError::Halt(_) | HostError::Failed(_) | HostError::Disk { .. } => Code::Stopped,
+    };
+    Exit::new(code, error)
+}
+
+/// What to do when development servers use the same ports or directories.
+pub(crate) const IN_THE_WAY: &str =
+    "stop the other server, or give this one its own --port and --data";
+
+fn not_started(serve: &Serve, error: StartError) -> Exit {
+    let code = match &error {
+        StartError::Listen { .. }
+        | StartError::DataInUse { .. }
+        | StartError::Descriptors { .. }
+        | StartError::Certificate(_)
+        | StartError::Given(_)
+        | StartError::System(_) => Code::System,
+        StartError::Key(_)
+        | StartError::OldKey { .. }
+        | StartError::WrongData(_)
+        | StartError::Config { .. }
+        | StartError::NotEmpty { .. }
+        | StartError::RestoreOver(_)
+        | StartError::RestoreKey(_)
+        | StartError::Backup(_)
+        | StartError::Alone { .. }
+        | StartError::Empty { .. }
+        | StartError::Founder(_)
+        | StartError::Mixed
+        | StartError::OtherList(_)
+        | StartError::OtherCluster(_)
+        | StartError::Join(
+            JoinError::Token { .. }
+            | JoinError::Unproved
+            | JoinError::NoKey
+            | JoinError::Certificate(_)
+            | JoinError::OtherKey { .. },
+        ) => Code::Config,
+        StartError::Join(JoinError::Refused { .. }) => Code::NotPermitted,
+        StartError::Join(JoinError::NoAnswer { .. }) => Code::NoService,
+        StartError::Bootstrap(BootstrapError::Refused { refusal, .. }) => refused(*refusal),
+        StartError::Bootstrap(BootstrapError::Memory(_)) => Code::System,
+        StartError::Disk(_) => Code::Stopped,
+    };
+    match error {
+        StartError::Listen { .. } | StartError::DataInUse(_) if serve.dev => {
+            Exit::new(code, format!("{error}; {IN_THE_WAY}"))
+        }
+        _ => Exit::new(code, error),
+    }
+}
+
+/// The exit code if an existing cluster refuses a server that was to found it.
+const fn refused(refusal: HelloRefusal) -> Code {
+    match refusal {
+        HelloRefusal::Removed { .. } | HelloRefusal::NotApproved { .. } => Code::NotPermitted,
+        HelloRefusal::Incarnation { .. }
+        | HelloRefusal::OldBoot { .. }
+        | HelloRefusal::Stands { .. } => Code::Stopped,
+        HelloRefusal::Version { .. }
+        | HelloRefusal::Cluster { .. }
+        | HelloRefusal::UnknownMember { .. }
+        | HelloRefusal::NotMe { .. }
+        | HelloRefusal::Forked { .. } => Code::Config,
+    }
+}
+
+/// Prints which server leads, for the parent process.
+async fn report(mut status: watch::Receiver<Status>) {
+    loop {
+        let now = *status.borrow_and_update();
+        let line = match (now.leading, now.leader) {
+            (Some(_), _) => "leads".to_owned(),
+            (None, Some(leader)) => format!("follows {leader}"),
+            (None, None) => "looks".to_owned(),
+        };
+        print(&format!("{line}\n"));
+        if status.changed().await.is_err() {
+            return;
+        }
+    }
+}
+
+/// The disk counters and the CPU time as a line for the parent process.
+fn counters(counting: &Counting) -> String {
+    let counters = counting.read();
+    let (syncs, bytes) = (counters.syncs, counters.bytes);
+    let micros = counters.sync_time.as_micros();
+    let cpu = Duration::try_from(clock_gettime(ClockId::ProcessCPUTime));
+    let cpu = cpu.unwrap_or_default().as_nanos();
+    format!("counters syncs {syncs} bytes {bytes} sync_us {micros} cpu_ns {cpu}\n")
+}
+
+fn banner(name: &str, settings: &Settings) -> String {
+    let (version, data) = (env!("CARGO_PKG_VERSION"), settings.data.display());
+    let (native, http) = (&settings.member.client, &settings.member.http);
+    if settings.tls {
+        return format!(
+            "Tenure {version}, {name}. Loopback only, with TLS. Data: {data}\n  \
+             https  {http}     native {native}\n{}{}",
+            with_root(&settings.data),
+            endpoints(&[native])
+        );
+    }
+    format!(
+        "Tenure {version}, {name}. Loopback only, no TLS. Data: {data}\n  \
+         http   {http}     native {native}     dashboard http://{http}/ui\n{}{}",
+        curl(http),
+        endpoints(&[native])
+    )
+}
+
+/// The line with a command that takes a lock over TLS.
+pub(crate) fn with_root(data: &Path) -> String {
+    let data = shell_quote::word(data.display());
+    format!("Take a lock:  tenure acquire deploy/prod --root {data}\n")
+}
+
+/// The line that tells the other commands where the servers are. Empty if they find them by
+/// default.
+pub(crate) fn endpoints(native: &[&String]) -> String {
+    let is_usual = |at: &&String| DEFAULT_ENDPOINTS.split(',').any(|usual| usual == *at);
+    // With a saved login, commands without `--endpoints` go to its cluster.
+    if native.iter().any(is_usual) && !matches!(Login::saved(), Ok(Some(_))) {
+        return String::new();
+    }
+    let all = joined(native, ",");
+    format!("For other commands:  export TENURE_ENDPOINTS={all}\n")
+}
+
+/// The line with a curl command that takes a lock.
+pub(crate) fn curl(http: &str) -> String {
+    let address = format!("http://{http}/v1/locks/deploy/prod?holder=alice&ttl=60s");
+    format!("Take a lock:  curl -X POST '{address}'\n")
+}
+
+/// Prints without buffering. The server keeps running if the reader is gone.
+pub(crate) fn print(text: &str) {
+    let mut out = std::io::stdout().lock();
+    let written = out.write_all(text.as_bytes()).and_then(|()| out.flush());
+    if written.is_err() {
+        tracing::debug!("standard output is closed");
+    }
+}

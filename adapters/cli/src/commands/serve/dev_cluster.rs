@@ -1,0 +1,295 @@
+//! `tenure serve --dev --servers 3`: several servers on loopback, each in its own process, so that
+//! the user can kill one. This process starts them and reports their state.
+
+use crate::args::Serve;
+use crate::commands::serve::{IN_THE_WAY, curl, endpoints, print, with_root};
+use crate::output::exit::{Code, Exit};
+use clap::ValueEnum as _;
+use std::io::{BufRead as _, BufReader};
+use std::net::TcpListener;
+use std::os::unix::process::CommandExt as _;
+use std::path::{Path, PathBuf};
+use std::process::{Child, ChildStdin, Command, Stdio};
+use std::time::Duration;
+use tenure_core::base::time::HostTime;
+use tenure_rt::signal::StopSignals;
+use tenure_rt::sync::mpsc;
+use tenure_rt::{block_on, clock, select};
+use tenure_server::notify::{NOTIFY_SOCKET, Notifier, Reporter};
+use tenure_server::{Settings, token_key};
+
+/// The running program, even if its file has been replaced.
+pub(crate) const THIS_PROGRAM: &str = "/proc/self/exe";
+/// The name of the file with the shared token key.
+const KEY_FILE: &str = "token.key";
+/// How long the servers may take to stop.
+const STOP_PATIENCE: Duration = Duration::from_secs(3);
+
+/// Several development servers, with a common directory and token key.
+pub(crate) struct DevServers {
+    pub(crate) data: PathBuf,
+    /// The first port of the first server.
+    pub(crate) port: u16,
+    pub(crate) count: u16,
+    pub(crate) tls: bool,
+}
+
+impl DevServers {
+    pub(crate) fn of(serve: &Serve) -> Self {
+        Self {
+            data: serve.data.clone().unwrap_or_else(|| "./tenure-dev".into()),
+            port: serve.port,
+            count: serve.servers,
+            tls: serve.tls,
+        }
+    }
+
+    /// The settings of one of the servers, which are numbered from 1.
+    pub(crate) fn settings(&self, member: u16) -> Settings {
+        let data = data_of(&self.data, member);
+        let key = self.data.join(KEY_FILE);
+        let mut settings = Settings::dev_member(&data, self.port, member, self.count, Some(&key));
+        settings.tls = self.tls;
+        settings
+    }
+
+    /// The command that runs one of the servers. It reports on standard output, and stops when
+    /// standard input ends.
+    pub(crate) fn command(&self, member: u16) -> Command {
+        self.command_of(Path::new(THIS_PROGRAM), member)
+    }
+
+    /// Like [`DevServers::command`], with any build of Tenure.
+    pub(crate) fn command_of(&self, program: &Path, member: u16) -> Command {
+        let mut command = Command::new(program);
+        command
+            .arg0("tenure")
+            .args(["serve", "--dev", "--attached"])
+            .args(["--servers", &self.count.to_string()])
+            .args(["--port", &self.port.to_string()])
+            .args(["--member", &member.to_string()])
+            .args(self.tls.then_some("--tls"));
+        command.arg("--data").arg(&self.data);
+        // systemd knows only this process.
+        command.env_remove(NOTIFY_SOCKET);
+        command.stdin(Stdio::piped()).stdout(Stdio::piped());
+        command
+    }
+}
+
+/// The data directory of one of the servers whose common directory is `data`.
+fn data_of(data: &Path, member: u16) -> PathBuf {
+    data.join(format!("server-{member}"))
+}
+
+/// Makes the token key that several development servers share, unless it exists. If they have data, it
+/// is lost, and they say so.
+pub(crate) fn make_shared_key(data: &Path) -> Result<(), Exit> {
+    tenure_server::create_private_folder(data)
+        .map_err(Exit::about(Code::System, data.display()))?;
+    let path = data.join(KEY_FILE);
+    if !path.exists() && !data_of(data, 1).exists() {
+        token_key::make(&path).map_err(Exit::system)?;
+    }
+    Ok(())
+}
+
+/// A server reports that it leads, or its process has ended.
+enum ServerReport {
+    Leads(u16),
+    Gone(u16, Option<i32>),
+}
+
+/// A server that this process started.
+struct Started {
+    pid: u32,
+    /// Open as long as the server should run.
+    stdin: Option<ChildStdin>,
+}
+
+pub(crate) fn run(serve: &Serve) -> Result<(), Exit> {
+    let dev = DevServers::of(serve);
+    look_for_others(&dev)?;
+    make_shared_key(&dev.data)?;
+    let notifier = Notifier::start()?;
+    let (tell, news) = mpsc::channel(64);
+    let format = serve.log_format.to_possible_value();
+    let format = format.expect("each format has a name");
+    let log_format = ["--log-format", format.get_name()];
+    let mut servers = Vec::new();
+    for member in 1..=dev.count {
+        let mut command = dev.command(member);
+        serve.notify.pass_on(&mut command);
+        let mut child = command.arg0("tenure").args(log_format).spawn()?;
+        let (pid, stdin) = (child.id(), child.stdin.take());
+        servers.push(Started { pid, stdin });
+        let tell = tell.clone();
+        std::thread::spawn(move || listen(member, child, &tell));
+    }
+    drop(tell);
+    print(&banner(&dev, &servers));
+    block_on(watch(&dev, &mut servers, news, notifier.reporter()))?
+}
+
+/// Checks whether the ports are free. Otherwise each server would report it, after the banner.
+fn look_for_others(dev: &DevServers) -> Result<(), Exit> {
+    for member in 1..=dev.count {
+        let own = dev.settings(member).member;
+        for address in [&own.http, &own.client, &own.peer] {
+            let in_use = |error| Exit::system(format!("{address}: {error}; {IN_THE_WAY}"));
+            TcpListener::bind(address).map_err(in_use)?;
+        }
+    }
+    Ok(())
+}
+
+/// Passes on the reports of a server until its process ends.
+fn listen(member: u16, mut child: Child, tell: &mpsc::Sender<ServerReport>) {
+    if let Some(stdout) = child.stdout.take() {
+        for line in BufReader::new(stdout).lines().map_while(Result::ok) {
+            if line == "leads" && tell.blocking_send(ServerReport::Leads(member)).is_err() {
+                break;
+            }
+        }
+    }
+    let code = child.wait().ok().and_then(|status| status.code());
+    // This fails if the process is ending.
+    drop(tell.blocking_send(ServerReport::Gone(member, code)));
+}
+
+async fn watch(
+    dev: &DevServers,
+    servers: &mut [Started],
+    mut news: mpsc::Receiver<ServerReport>,
+    reporter: &Reporter,
+) -> Result<(), Exit> {
+    let (mut leader, mut lost_at) = (None, None);
+    let mut stop = StopSignals::listen()?;
+    loop {
+        let told = select! { biased;
+            told = news.recv() => told,
+            () = stop.asked() => {
+                reporter.stops();
+                stop_all(servers, &mut news).await;
+                return Ok(());
+            }
+        };
+        match told {
+            Some(ServerReport::Leads(member)) if leader != Some(member) => {
+                print(&leads(dev, member, servers, lost_at.take()));
+                leader = Some(member);
+                reporter.supervises(Ok(()));
+            }
+            Some(ServerReport::Leads(_)) => {}
+            Some(ServerReport::Gone(member, code)) => {
+                let is_removed = code == Some(Code::NotPermitted as i32);
+                if leader.is_none() && !is_removed && code.is_some_and(|code| code != 0) {
+                    // The server did not start, and has printed why.
+                    stop_all(servers, &mut news).await;
+                    return Err(Exit::system(format!("server {member} did not start")));
+                }
+                if leader == Some(member) {
+                    lost_at = Some(clock::now());
+                    reporter.supervises(Err("no server leads".to_owned()));
+                }
+                match is_removed {
+                    true => print(&removed(member)),
+                    false => print(&gone(dev, member, servers[usize::from(member) - 1].pid)),
+                }
+            }
+            None => return Ok(()),
+        }
+    }
+}
+
+/// Asks all servers to stop, and waits for them.
+async fn stop_all(servers: &mut [Started], news: &mut mpsc::Receiver<ServerReport>) {
+    for server in servers {
+        server.stdin = None;
+    }
+    // The channel closes when the last process has ended.
+    let all = async { while news.recv().await.is_some() {} };
+    if clock::timeout(STOP_PATIENCE, all).await.is_none() {
+        tracing::warn!("some servers did not stop in time");
+    }
+}
+
+fn banner(dev: &DevServers, servers: &[Started]) -> String {
+    let (version, count, data) = (env!("CARGO_PKG_VERSION"), dev.count, dev.data.display());
+    let tls = if dev.tls { "with TLS" } else { "no TLS" };
+    let mut text = format!(
+        "Tenure {version}, {count} development servers. Loopback only, {tls}. Data: {data}\n"
+    );
+    let all: Vec<Settings> = (1..=count).map(|member| dev.settings(member)).collect();
+    for (one, Started { pid, .. }) in all.iter().map(|one| &one.member).zip(servers) {
+        let (member, http, native) = (one.node.get(), &one.http, &one.client);
+        text += &format!("  server {member}   pid {pid}   http {http}   native {native}\n");
+    }
+    let native: Vec<&String> = all.iter().map(|one| &one.member.client).collect();
+    if dev.tls {
+        return text + &with_root(&dev.data) + &endpoints(&native);
+    }
+    let http = &all[0].member.http;
+    text + &format!("  dashboard http://{http}/ui\n") + &curl(http) + &endpoints(&native)
+}
+
+fn leads(dev: &DevServers, member: u16, servers: &[Started], lost_at: Option<HostTime>) -> String {
+    let pid = servers[usize::from(member) - 1].pid;
+    let leads = format!("Server {member} (pid {pid}) leads");
+    let Some(lost_at) = lost_at else {
+        return format!("{leads}. To see a failover, kill it:  kill -9 {pid}\n");
+    };
+    let after = clock::now().since(lost_at).as_secs_f64();
+    let http = dev.settings(member).member.http;
+    let scheme = if dev.tls { "https" } else { "http" };
+    format!(
+        "{leads}, {after:.2} s after the last leader ended.   http {http}   dashboard {scheme}://{http}/ui\n"
+    )
+}
+
+fn gone(dev: &DevServers, member: u16, pid: u32) -> String {
+    let (servers, port, data) = (dev.count, dev.port, dev.data.display());
+    let tls = if dev.tls { " --tls" } else { "" };
+    format!(
+        "Server {member} (pid {pid}) has ended. Restart it:  tenure serve --dev{tls} \
+         --servers {servers} --port {port} --data {data} --member {member}\n"
+    )
+}
+
+fn removed(member: u16) -> String {
+    format!(
+        "Server {member} was removed from the cluster. If another server has replaced it, start that one with its own command.\n"
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{DevServers, Started, gone, leads};
+    use tenure_core::base::time::HostTime;
+
+    #[test]
+    fn the_lines_of_a_failover_fit_servers_with_and_without_tls() {
+        for (tls, options, scheme) in [(false, "--dev", "http"), (true, "--dev --tls", "https")] {
+            let dev = DevServers {
+                data: "dev".into(),
+                port: 7600,
+                count: 3,
+                tls,
+            };
+            let wanted = format!(
+                "Server 2 (pid 7) has ended. Restart it:  \
+                 tenure serve {options} --servers 3 --port 7600 --data dev --member 2\n"
+            );
+            assert_eq!(gone(&dev, 2, 7), wanted);
+            let servers = [Started {
+                pid: 6,
+                stdin: None,
+            }];
+            let line =
+                tenure_rt::block_on(async { leads(&dev, 1, &servers, Some(HostTime::ZERO)) });
+            let line = line.expect("there is a runtime");
+            let wanted = format!("dashboard {scheme}://127.0.0.1:7600/ui\n");
+            assert!(line.ends_with(&wanted), "{line}");
+        }
+    }
+}

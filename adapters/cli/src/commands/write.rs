@@ -1,0 +1,96 @@
+//! `write`: writes on a lock. `observe`: follows the leader of an election.
+
+use crate::args::{Service, Trial, ViewArgs, name, number, tags};
+use crate::commands::acquire::{explained, outlast};
+use crate::connect::client::service;
+use crate::output::exit::Exit;
+use crate::output::print::{Output, exact, hex, line, text};
+use clap::Args;
+use serde_json::json;
+use tenure_client::{Ask, Key, Leader, Tags, Version};
+
+/// The arguments of `write`.
+#[derive(Debug, Args)]
+#[group(id = "what", args = ["value", "labels", "taints"], required = true, multiple = true)]
+pub(crate) struct WriteArgs {
+    /// Name of the lock; it need not be held.
+    #[arg(value_name = "NAME", value_parser = name)]
+    name: Key,
+    /// Text for other clients; '' removes it.
+    #[arg(long, value_name = "TEXT")]
+    value: Option<String>,
+    /// Labels for searches (`tenure ls --labels`), such as kind=gpu; '' removes them.
+    #[arg(long, value_name = "PAIRS", value_parser = tags(), overrides_with = "labels")]
+    labels: Option<Tags>,
+    /// Taints that a claim must tolerate, such as broken=disk; '' removes them.
+    #[arg(long, value_name = "PAIRS", value_parser = tags(), overrides_with = "taints")]
+    taints: Option<Tags>,
+    /// Write only if the lock's data has this version, from `tenure show -o json`. 0 means that it has no data.
+    #[arg(long, value_name = "N", value_parser = number)]
+    if_version: Option<u64>,
+    #[command(flatten)]
+    trial: Trial,
+    #[command(flatten)]
+    service: Service,
+}
+
+/// The arguments of `observe`.
+#[derive(Debug, Args)]
+pub(crate) struct Observe {
+    /// Name of the lock that the leader holds.
+    #[arg(value_name = "NAME", value_parser = name)]
+    name: Key,
+    #[command(flatten)]
+    view: ViewArgs,
+}
+
+pub(crate) async fn write(write: &WriteArgs) -> Result<(), Exit> {
+    let client = service(&write.service)?;
+    let wanted = tenure_client::Write {
+        expect: write.if_version.map(Version::new),
+        value: write.value.clone().map(Into::into),
+        labels: write.labels.clone(),
+        taints: write.taints.clone(),
+        ..tenure_client::Write::on(write.name.clone())
+    };
+    if write.trial.explain {
+        let (write, proof) = (Box::new(wanted), None);
+        return explained(&client, Ask::Write { write, proof }, Output::Table).await;
+    }
+    match client.write(wanted).await?.get() {
+        0 => line("Removed: nothing is written on the lock."),
+        version => line(format!("Written: version {version}.")),
+    }
+}
+
+pub(crate) async fn observe(observe: &Observe) -> Result<(), Exit> {
+    let client = service(&observe.view.service)?;
+    let election = client.election_key(observe.name.clone());
+    let mut observing = election.observe().await?;
+    loop {
+        match observing.next().await {
+            Ok(leader) => line(told(leader.as_ref(), observe.view.output))?,
+            Err(error) => outlast(&error)?,
+        }
+    }
+}
+
+fn told(leader: Option<&Leader>, output: Output) -> String {
+    let said = leader.and_then(|leader| leader.value.as_deref());
+    match (leader, output) {
+        (None, Output::Json) => "null".to_owned(),
+        (None, Output::Table) => "no leader".to_owned(),
+        (Some(leader), Output::Json) => json!({
+            "fence": leader.fence.get(),
+            "holder": exact(&leader.holder),
+            "value": said.and_then(|said| str::from_utf8(said).ok()),
+            "value_hex": said.filter(|said| str::from_utf8(said).is_err()).map(hex),
+        })
+        .to_string(),
+        (Some(leader), Output::Table) => {
+            let (holder, said) = (text(&leader.holder), said.map(text).unwrap_or_default());
+            let row = format!("{holder}   fence {}   {said}", leader.fence);
+            row.trim_end().to_owned()
+        }
+    }
+}

@@ -1,0 +1,9 @@
+//! How the commands reach the cluster: credentials, probes of endpoints, and HTTP requests.
+
+pub(crate) mod client;
+pub(crate) mod cluster_status;
+pub(crate) mod credentials;
+pub(crate) mod grant_end;
+pub(crate) mod http;
+pub(crate) mod probe;
+pub(crate) mod saved_login;

@@ -1,0 +1,64 @@
+//! Makes the native client of a command from its options.
+
+use crate::args::{Service, root};
+use crate::connect::credentials;
+use crate::output::exit::Exit;
+use std::io::IsTerminal as _;
+use std::time::Duration;
+use tenure_client::{Client, Options, TraceId};
+use tenure_core::base::token::PrivateKey;
+use tenure_rt::clock;
+
+/// How long to wait silently before a notice is printed.
+pub(crate) const SILENCE: Duration = Duration::from_secs(1);
+
+/// How long servers may refuse connections, if the user gave no patience: they may be starting.
+const REFUSALS: Duration = Duration::from_secs(1);
+
+/// The variable with the W3C trace context of a process, as in the HTTP header of this name.
+pub(crate) const TRACEPARENT: &str = "TRACEPARENT";
+
+impl Service {
+    /// Chooses the identity of this process, as which it connects to the servers.
+    pub(crate) fn begin(&self) -> Result<(), Exit> {
+        credentials::begin(root(self.root.clone()).as_deref(), &self.endpoints)
+    }
+
+    /// The native endpoints of the servers: those that the user gave, or else known ones.
+    pub(crate) fn endpoints(&self) -> Vec<String> {
+        credentials::endpoints(&self.endpoints)
+    }
+}
+
+/// A client of the service.
+pub(crate) fn service(service: &Service) -> Result<Client, Exit> {
+    Ok(Client::connect(options(service, None))?)
+}
+
+/// The options of a client of the service. Its tokens are bound to `key`, if there is one.
+pub(crate) fn options(service: &Service, key: Option<&PrivateKey>) -> Options {
+    // The trace of the process that started this one, if it passed one on.
+    let said = std::env::var(TRACEPARENT).unwrap_or_default();
+    let options = Options::new(service.endpoints())
+        .patience(service.patience())
+        .refusals(service.patience.unwrap_or(REFUSALS))
+        .zone(service.zone.clone())
+        .trace(TraceId::of_traceparent(&said).unwrap_or_default());
+    let options = credentials::of_client(options);
+    match key {
+        Some(key) => options.key(key.clone()),
+        None => options,
+    }
+}
+
+/// Waits for an answer. Prints a notice on a terminal if it does not come soon.
+pub(crate) async fn answered<T>(answer: impl Future<Output = T>) -> T {
+    let mut answer = std::pin::pin!(answer);
+    if let Some(answer) = clock::timeout(SILENCE, &mut answer).await {
+        return answer;
+    }
+    if std::io::stderr().is_terminal() {
+        eprintln!("tenure: no server has answered yet, trying again …");
+    }
+    answer.await
+}

@@ -1,0 +1,206 @@
+//! The state of all servers, as they report it (`GET /v1/servers`).
+
+use crate::connect::http;
+use crate::output::exit::{Code, Exit};
+use serde::Deserialize;
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tenure_core::base::ids::ClusterId;
+use tenure_rt::spawn;
+
+/// The time limit for one server. It asks the others, and waits a second for each.
+const PATIENCE: Duration = Duration::from_secs(2);
+
+/// The state of all servers. A server of another version may leave out some fields.
+#[derive(Debug, Default, Deserialize)]
+pub(crate) struct ClusterState {
+    pub(crate) servers: Vec<ReportedServer>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct ReportedServer {
+    pub(crate) id: u64,
+    pub(crate) http: String,
+    pub(crate) role: String,
+    /// `None` if the server did not answer.
+    pub(crate) status: Option<ReportedStatus>,
+    /// Why it did not answer.
+    pub(crate) error: Option<String>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct ReportedStatus {
+    pub(crate) id: u64,
+    /// The address for other servers.
+    pub(crate) peer: String,
+    pub(crate) version: String,
+    /// The ID of its cluster, the level in use, and the highest level that its program knows. The
+    /// programs of levels 1 and 2 report none of them.
+    cluster: Option<String>,
+    pub(crate) level: Option<u64>,
+    pub(crate) program_level: Option<u64>,
+    pub(crate) leader: Option<u64>,
+    /// Why it grants no new locks, if it does not.
+    pub(crate) refuses: Option<String>,
+    pub(crate) uptime_ms: u64,
+    pub(crate) clock_ms: u64,
+    pub(crate) change: u64,
+    pub(crate) hash: String,
+    pub(crate) decided: u64,
+    pub(crate) applied: u64,
+    pub(crate) elections_won: u64,
+    pub(crate) locks: u64,
+    pub(crate) tickets: u64,
+    pub(crate) sessions: u64,
+    pub(crate) lock_changes: u64,
+    sync_ms: f64,
+    recent_sync_ms: f64,
+    /// The longest recent round of its loop. Version 0.1 does not report it.
+    pub(crate) longest_round_ms: Option<f64>,
+    pub(crate) disk: ReportedDisk,
+    pub(crate) token_key: String,
+    /// The last step of a rotation of the token key: `added` or `swapped`.
+    pub(crate) rotation: Option<String>,
+    /// The number of grants and sessions that may need the old token key. None if there is only one
+    /// key, or if the server does not know.
+    pub(crate) older_tokens: Option<u64>,
+    /// How long its certificate in `tls.crt` is still valid. None if it need not be renewed yet.
+    pub(crate) certificate_remaining_ms: Option<u64>,
+    pub(crate) connections_max: u64,
+    pub(crate) faults: Faults,
+}
+
+impl ReportedStatus {
+    /// The time that a sync of the log takes. A server of an earlier version reports only the
+    /// average since its start.
+    pub(crate) fn sync_ms_now(&self) -> f64 {
+        match self.recent_sync_ms > 0.0 {
+            true => self.recent_sync_ms,
+            false => self.sync_ms,
+        }
+    }
+}
+
+/// How often serious faults occurred.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Faults {
+    pub(crate) clock: u64,
+    pub(crate) lost_data: u64,
+    pub(crate) snapshot: u64,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct ReportedDisk {
+    pub(crate) free_bytes: u64,
+    pub(crate) full: bool,
+}
+
+impl ClusterState {
+    /// Asks each of these servers for the state of all. A server that is disconnected from the
+    /// others knows only its own state, and may not know that it is disconnected.
+    pub(crate) async fn ask(addresses: &[String]) -> Result<Self, Exit> {
+        Self::ask_in(None, addresses).await
+    }
+
+    /// Like [`Self::ask`]. If `cluster` is given, the answers of other clusters do not count.
+    pub(crate) async fn ask_in(
+        cluster: Option<ClusterId>,
+        addresses: &[String],
+    ) -> Result<Self, Exit> {
+        let asked = addresses.iter().cloned();
+        let asked: Vec<_> = asked.map(|http| spawn(view_of(cluster, http))).collect();
+        let mut views = Vec::new();
+        let mut problem = Exit::new(Code::NoService, "no server has reported its HTTP address");
+        for view in asked {
+            match view.await {
+                Ok(Ok(view)) => views.push(view),
+                // A server's refusal says more than the silence of another.
+                Ok(Err(exit)) if problem.code == Code::NoService => problem = exit,
+                Ok(Err(_)) => {}
+                Err(_) => {} // the runtime ends
+            }
+        }
+        match views.is_empty() {
+            true => Err(problem),
+            false => Ok(Self::merged(views)),
+        }
+    }
+
+    /// Merges the views of several servers. A server counts as up if any of them could reach it. A
+    /// server of an older version passes on only the fields that it knows.
+    pub(crate) fn merged(views: Vec<Self>) -> Self {
+        let mut all = BTreeMap::<u64, ReportedServer>::new();
+        let detail = |it: &ReportedServer| it.status.as_ref().map(|status| status.program_level);
+        for mut server in views.into_iter().flat_map(|view| view.servers) {
+            // A server of an earlier version reports the status of any server at a member's address.
+            if let Some(other) = server.status.take_if(|it| ![0, server.id].contains(&it.id)) {
+                server.error = Some(format!("server {} answers at its address", other.id));
+            }
+            let known = all.get(&server.id);
+            if known.is_none_or(|known| known.status.is_none() || detail(known) < detail(&server)) {
+                all.insert(server.id, server);
+            }
+        }
+        let servers = all.into_values().collect();
+        Self { servers }
+    }
+
+    /// The servers that answer, with their numbers.
+    pub(crate) fn up(&self) -> impl Iterator<Item = (u64, &ReportedStatus)> {
+        let each = self.servers.iter();
+        each.filter_map(|server| Some((server.id, server.status.as_ref()?)))
+    }
+
+    /// Whether this server answers.
+    pub(crate) fn is_up(&self, id: u64) -> bool {
+        self.up().any(|(up, _)| up == id)
+    }
+
+    /// The servers that do not answer, each with the reason.
+    pub(crate) fn down(&self) -> impl Iterator<Item = (&ReportedServer, &str)> {
+        let silent = self.servers.iter().filter(|server| server.status.is_none());
+        let unknown = "it does not answer";
+        silent.map(move |server| (server, server.error.as_deref().unwrap_or(unknown)))
+    }
+
+    /// The time that a sync takes on the slowest disk, in milliseconds.
+    pub(crate) fn slowest_sync_ms(&self) -> f64 {
+        let syncs = self.up().map(|(_, status)| status.sync_ms_now());
+        syncs.fold(0.0, f64::max)
+    }
+
+    /// The highest of a number that the servers report. Zero if none answers.
+    pub(crate) fn most(&self, of: impl Fn(&ReportedStatus) -> u64) -> u64 {
+        self.up().map(|(_, status)| of(status)).max().unwrap_or(0)
+    }
+
+    /// The leader, if all servers that know one agree.
+    pub(crate) fn leader(&self) -> Option<u64> {
+        let mut named = self.up().filter_map(|(_, status)| status.leader);
+        let first = named.next()?;
+        named.all(|next| next == first).then_some(first)
+    }
+}
+
+/// The state of all servers, as one of them reports it.
+async fn view_of(cluster: Option<ClusterId>, http: String) -> Result<ClusterState, Exit> {
+    // A slow name look-up must not count as a server that does not answer.
+    drop(tenure_rt::net::resolve_all(&http).await);
+    let view = http::get_at(std::slice::from_ref(&http), PATIENCE, "/v1/servers").await?;
+    let view: ClusterState =
+        serde_json::from_value(view).map_err(Exit::about(Code::Refused, "/v1/servers"))?;
+    let is_other = |id: &String| cluster.is_some_and(|own| own.to_string() != *id);
+    let other = view
+        .up()
+        .find_map(|(_, it)| it.cluster.clone().filter(is_other));
+    match other {
+        Some(other) => Err(Exit::refused(format!(
+            "{http} belongs to another cluster, {other}"
+        ))),
+        None => Ok(view),
+    }
+}

@@ -1,0 +1,175 @@
+//! How this process connects to the cluster, and as which user. All its connections use the same
+//! way.
+
+use crate::args::DEFAULT_ENDPOINTS;
+use crate::connect::saved_login::{Login, NO_API_KEY, cluster_of};
+use crate::output::exit::{Code, Exit};
+use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
+use tenure_client::{Options, api_key_in};
+use tenure_core::base::ids::ClusterId;
+use tenure_core::base::values::{Address, bare};
+use tenure_rt::net::Dialer;
+use tenure_server::{RootAccess, RootError};
+
+/// The variable with the API key, or with `@` and the name of a file that contains it.
+const API_KEY: &str = "TENURE_API_KEY";
+
+static ACCESS: OnceLock<Access> = OnceLock::new();
+
+/// The cluster, and the identity of this process.
+#[derive(Debug, Default)]
+struct Access {
+    dialer: Dialer,
+    is_root: bool,
+    /// The cluster of the data directory that `--root` names.
+    cluster: Option<ClusterId>,
+    /// The identifiers of the cluster's certificate authorities: two during a rotation of the token
+    /// key.
+    authorities: Vec<String>,
+    api_key: Option<String>,
+    /// It is read again from this file for each connection.
+    api_key_file: Option<PathBuf>,
+    /// The addresses of the servers for native clients, if the user gives none.
+    endpoints: Vec<String>,
+}
+
+/// Chooses the identity of this process. With `root` it is an operator who can read the servers'
+/// token key. Otherwise it is the user of an API key, from the environment or from `tenure login`,
+/// if there is one. `said` has the addresses that the user gave.
+pub(crate) fn begin(root: Option<&Path>, said: &[String]) -> Result<(), Exit> {
+    let access = match root {
+        Some(root) => as_root(root, said)?,
+        None => as_user(said)?,
+    };
+    // A process uses one cluster, so the first call counts.
+    drop(ACCESS.set(access));
+    Ok(())
+}
+
+/// Uses the cluster to which this invitation belongs.
+pub(crate) fn begin_invited(invitation: &str) {
+    let authority = invitation.get(32..).unwrap_or_default();
+    if let Some(dialer) = Dialer::trusting(authority) {
+        drop(ACCESS.set(Access {
+            dialer,
+            authorities: vec![authority.to_owned()],
+            ..Access::default()
+        }));
+    }
+}
+
+fn as_root(root: &Path, said: &[String]) -> Result<Access, Exit> {
+    let about = Exit::about(Code::Config, format!("--root {}", root.display()));
+    let opened = RootAccess::open(root).and_then(|opened| {
+        // The default endpoints may belong to another cluster.
+        match opened.are_members_denied && said.is_empty() {
+            true => Err(RootError::MembersDenied),
+            false => Ok(opened),
+        }
+    });
+    let opened = opened.map_err(about)?;
+    let members = opened.members.into_iter();
+    Ok(Access {
+        endpoints: members.map(|member| member.client).collect(),
+        dialer: opened.dialer,
+        is_root: true,
+        cluster: opened.cluster,
+        authorities: opened.authorities,
+        ..Access::default()
+    })
+}
+
+fn as_user(said: &[String]) -> Result<Access, Exit> {
+    // A value that is not text counts as a wrong key, and not as none.
+    let given = std::env::var_os(API_KEY).map(|key| key.to_string_lossy().into_owned());
+    let given = given.as_deref().map(bare).filter(|key| !key.is_empty());
+    let file = given.and_then(|key| key.strip_prefix('@')).map(Path::new);
+    let saved = Login::saved().map_err(Exit::config)?;
+    let login = match given {
+        Some(key) => {
+            let api_key = file.map_or_else(|| Ok(key.to_owned()), api_key_in);
+            let api_key = api_key.map_err(Exit::about(Code::Config, API_KEY))?;
+            let same = saved.filter(|login| cluster_of(&login.api_key) == cluster_of(&api_key));
+            let endpoints = same.map_or_else(Vec::new, |login| login.endpoints);
+            Login { api_key, endpoints }
+        }
+        // A server on this machine is probably one of `tenure serve --dev`, which needs no login.
+        None => {
+            let is_here = |at: &str| Address::parse(at).is_ok_and(|at| at.is_loopback());
+            let is_for = |login: &Login, at: &String| !is_here(at) || login.endpoints.contains(at);
+            match saved.filter(|login| said.iter().all(|at| is_for(login, at))) {
+                Some(login) => login,
+                None => return Ok(Access::default()),
+            }
+        }
+    };
+    let authority = cluster_of(&login.api_key).unwrap_or_default();
+    let dialer = Dialer::trusting(authority);
+    let dialer = dialer.ok_or_else(|| Exit::config(format!("{API_KEY}: {NO_API_KEY}")))?;
+    Ok(Access {
+        dialer,
+        is_root: false,
+        cluster: None,
+        authorities: vec![authority.to_owned()],
+        api_key: Some(login.api_key),
+        api_key_file: file.map(PathBuf::from),
+        endpoints: login.endpoints,
+    })
+}
+
+/// Whether this process is an operator with the token key.
+pub(crate) fn is_root() -> bool {
+    ACCESS.get().is_some_and(|access| access.is_root)
+}
+
+/// The cluster of the data directory that `--root` names.
+pub(crate) fn root_cluster() -> Option<ClusterId> {
+    ACCESS.get()?.cluster
+}
+
+/// Whether this is the identifier of a certificate authority of the cluster.
+pub(crate) fn is_authority(id: &str) -> bool {
+    ACCESS
+        .get()
+        .is_some_and(|access| access.authorities.iter().any(|known| known == id))
+}
+
+/// The API key of this process for its next connection, if it has one.
+pub(crate) fn api_key() -> Option<String> {
+    let access = ACCESS.get()?;
+    let read = access.api_key_file.as_deref().map(api_key_in);
+    // A file that is being replaced may be away for a moment.
+    read.and_then(Result::ok).or_else(|| access.api_key.clone())
+}
+
+/// The options of a client that reaches the cluster in this way.
+pub(crate) fn of_client(options: Options) -> Options {
+    let options = options.dialer(dialer().clone());
+    let Some(access) = ACCESS.get() else {
+        return options;
+    };
+    let options = options.api_key(access.api_key.clone().unwrap_or_default());
+    match &access.api_key_file {
+        Some(file) => options.api_key_file(file),
+        None => options,
+    }
+}
+
+/// The dialer for all connections of this process.
+pub(crate) fn dialer() -> &'static Dialer {
+    ACCESS.get().map_or(&Dialer::PLAIN, |access| &access.dialer)
+}
+
+/// The addresses of the servers for native clients: those that the user gave, or else the known
+/// ones.
+pub(crate) fn endpoints(said: &[String]) -> Vec<String> {
+    if !said.is_empty() {
+        return said.to_vec();
+    }
+    match ACCESS.get().map(|access| &access.endpoints) {
+        Some(known) if !known.is_empty() => known.clone(),
+        _ if !crate::connect::probe::urls().is_empty() => crate::connect::probe::urls(),
+        Some(_) | None => DEFAULT_ENDPOINTS.split(',').map(str::to_owned).collect(),
+    }
+}

@@ -1,0 +1,420 @@
+//! HTTP requests of operators, each on its own connection, to a server that answers.
+
+use crate::args::Service;
+use crate::connect::probe::{self, EndpointAnswer};
+use crate::connect::{client, credentials, saved_login};
+use crate::output::exit::{Code, Exit};
+use crate::output::json::text;
+use crate::output::{print, suggested_commands};
+use serde_json::Value;
+use std::fmt;
+use std::fs::File;
+use std::io::{self, Seek as _, Write as _};
+use std::time::Duration;
+use tenure_client::{Servers, codes};
+use tenure_core::base::time::HostTime;
+use tenure_core::base::values::Address;
+use tenure_rt::net::Dialer;
+use tenure_rt::sync::mpsc;
+use tenure_rt::{clock, spawn};
+pub(crate) use tenure_server::client::{Ask, escaped};
+use tenure_server::client::{Download, ask_at, is_answer_lost};
+use tenure_server::console::progress::Progress;
+
+/// How long to wait for further servers after the first has answered.
+const LATE: Duration = Duration::from_millis(200);
+
+/// How long to wait for an answer that needs no majority.
+const STALE_PATIENCE: Duration = Duration::from_secs(4);
+
+/// How long a server may be silent while it sends a file. It writes a whole snapshot before the first
+/// byte.
+const DOWNLOAD_SILENCE: Duration = Duration::from_secs(60);
+
+/// The path of a resource in the zone.
+pub(crate) fn in_zone(service: &Service, path: &str) -> String {
+    format!("/v1/zones/{}/{path}", escaped(&service.zone))
+}
+
+/// Sends a request to a server that answers, within the patience of the service.
+pub(crate) async fn ask(service: &Service, ask: &Ask<'_>) -> Result<Value, Exit> {
+    let until = clock::now().plus(service.patience());
+    let addresses = addresses(service).await?;
+    let addresses = responsive_first(credentials::dialer(), &addresses, until).await;
+    ask_first(credentials::dialer(), &addresses, until, ask).await
+}
+
+/// Reads a resource from a server that answers.
+pub(crate) async fn get(service: &Service, path: &str) -> Result<Value, Exit> {
+    ask(service, &Ask::get(path)).await
+}
+
+/// Posts a form to a server that answers.
+pub(crate) async fn post(
+    service: &Service,
+    path: &str,
+    form: &[(&str, &str)],
+) -> Result<Value, Exit> {
+    let post = Ask {
+        method: "POST",
+        form,
+        ..Ask::get(path)
+    };
+    ask(service, &post).await
+}
+
+/// Reads a resource from the first of these servers that serves it, within `patience`.
+pub(crate) async fn get_at(
+    addresses: &[String],
+    patience: Duration,
+    path: &str,
+) -> Result<Value, Exit> {
+    ask_first(
+        credentials::dialer(),
+        addresses,
+        clock::now().plus(patience),
+        &Ask::get(path),
+    )
+    .await
+}
+
+/// Writes a resource into an empty file, from the first server that sends all of it. The inner error
+/// is that of the file.
+pub(crate) async fn download(
+    service: &Service,
+    path: &str,
+    to: &mut File,
+) -> Result<io::Result<()>, Exit> {
+    let until = clock::now().plus(service.patience());
+    let addresses = addresses(service).await?;
+    let api_key = credentials::api_key();
+    let ask = Ask {
+        api_key: api_key.as_deref(),
+        ..Ask::get(path)
+    };
+    let mut failures = Vec::new();
+    for http in responsive_first(credentials::dialer(), &addresses, until).await {
+        match download_from(&http, &ask, to).await {
+            Ok(Downloaded::File(written)) => return Ok(written),
+            Ok(Downloaded::Problem(status @ (429 | 500..), body)) => {
+                failures.push(format!("{http}: {}", refused(status, &body).message));
+            }
+            Ok(Downloaded::Problem(404, _)) => {
+                failures.push(format!(
+                    "{http}: this server is too old for the request: upgrade it"
+                ));
+            }
+            Ok(Downloaded::Problem(status, body)) => return Err(refused(status, &body)),
+            Err(error) => failures.push(format!("{http}: {error}")),
+        }
+    }
+    Err(Exit::new(Code::NoService, failures.join("; ")).with_reason())
+}
+
+/// What a server answered to the request for a file.
+enum Downloaded {
+    /// The file, and whether it could be written.
+    File(io::Result<()>),
+    /// The status and the document of an error.
+    Problem(u16, Value),
+}
+
+async fn download_from(http: &str, ask: &Ask<'_>, to: &mut File) -> io::Result<Downloaded> {
+    let mut answer = in_time(Download::begin(credentials::dialer(), http, ask)).await?;
+    if answer.status() != 200 {
+        let status = answer.status();
+        return Ok(Downloaded::Problem(
+            status,
+            in_time(answer.document()).await?,
+        ));
+    }
+    // Another server may have sent a part.
+    let mut written = to.set_len(0).and_then(|()| to.rewind());
+    let mut progress = Progress::of_bytes("Saving the backup", answer.bytes_left());
+    while written.is_ok()
+        && let Some(piece) = in_time(answer.piece()).await?
+    {
+        written = to.write_all(&piece);
+        progress.add(piece.len());
+    }
+    Ok(Downloaded::File(written))
+}
+
+async fn in_time<T>(step: impl Future<Output = io::Result<T>>) -> io::Result<T> {
+    let done = clock::timeout(DOWNLOAD_SILENCE, step).await;
+    done.unwrap_or_else(|| Err(io::Error::other("no answer in time")))
+}
+
+/// Reads a part of the shared configuration, to print it. An operator with the token key needs it
+/// most when there is no majority, and then gets what one server knows, with a warning.
+pub(crate) async fn read_config(service: &Service, path: &str) -> Result<Value, Exit> {
+    let until = clock::now().plus(service.patience());
+    let addresses = addresses(service).await?;
+    let addresses = responsive_first(credentials::dialer(), &addresses, until).await;
+    match ask_first(credentials::dialer(), &addresses, until, &Ask::get(path)).await {
+        Err(exit) if exit.code == Code::NoService && credentials::is_root() => {
+            let known = get_at(&addresses, STALE_PATIENCE, &format!("{path}?stale=true")).await;
+            known.inspect(|_| print::warn_of_stale()).map_err(|_| exit)
+        }
+        read => read,
+    }
+}
+
+/// The HTTP addresses of the servers: those that a native endpoint reports, and those that follow
+/// from the addresses that the user gave.
+pub(crate) async fn addresses(service: &Service) -> Result<Vec<String>, Exit> {
+    let endpoints = service.endpoints();
+    let answers = probe::until_one_answers(&endpoints).await;
+    let given = answers.iter().filter(|one| one.is_http);
+    let given: Vec<String> = given.map(|one| one.endpoint.clone()).collect();
+    let first = answers
+        .iter()
+        .find_map(|one| Some((one, one.answer.as_ref().ok()?)));
+    let (own, balancer) = match first {
+        Some((one, servers)) => (own_addresses(servers), of_balancer(service, one)),
+        None if !given.is_empty() => return Ok(given),
+        // A server may be starting, or slow.
+        None => {
+            let servers = client::answered(client::service(service)?.servers()).await?;
+            (own_addresses(&servers), saved_login::saved_urls(&endpoints))
+        }
+    };
+    // Servers that have moved may report their old addresses until an operator corrects them.
+    // With the usual ports, that for HTTP is one below the native endpoint.
+    let native = endpoints.iter().filter(|at| !given.contains(at));
+    let usual = native.filter_map(|at| Address::parse(at).ok()?.below());
+    let mut addresses: Vec<String> = Vec::new();
+    for address in own
+        .into_iter()
+        .chain(balancer)
+        .chain(usual.map(String::from))
+    {
+        if !addresses.contains(&address) {
+            addresses.push(address);
+        }
+    }
+    Ok(addresses)
+}
+
+/// The HTTP addresses that the servers have in the shared configuration.
+pub(crate) fn own_addresses(servers: &Servers) -> Vec<String> {
+    servers
+        .servers
+        .iter()
+        .map(|server| server.http.clone())
+        .collect()
+}
+
+/// The HTTP addresses that may belong to an endpoint which is not a server's own, such as that of a
+/// load balancer. The servers' own addresses may be unreachable from here.
+pub(crate) fn of_balancer(service: &Service, one: &EndpointAnswer) -> Vec<String> {
+    let mut members = one.answer.iter().flat_map(|known| &known.servers);
+    let is_own = members.any(|it| it.client == one.endpoint || it.http == one.endpoint);
+    let Some(at) = Address::parse(&one.endpoint).ok().filter(|_| !is_own) else {
+        return Vec::new();
+    };
+    if one.is_http {
+        return vec![one.endpoint.clone()];
+    }
+    let mut named = [saved_login::saved_urls(&service.endpoints()), probe::urls()].concat();
+    // The variable may be meant for another cluster.
+    named.retain(|url| Address::parse(url).is_ok_and(|url| url.host() == at.host() && url != at));
+    if named.is_empty() {
+        named.extend(at.below().map(String::from));
+    }
+    named
+}
+
+/// Sorts the servers that answer to the front. A process that hangs accepts connections but does
+/// not answer.
+pub(crate) async fn responsive_first(
+    dialer: &Dialer,
+    addresses: &[String],
+    until: HostTime,
+) -> Vec<String> {
+    let (sender, mut receiver) = mpsc::channel(addresses.len().max(1));
+    for http in addresses.iter().cloned() {
+        let (sender, dialer) = (sender.clone(), dialer.clone());
+        drop(spawn(async move {
+            if ask_at(&dialer, &http, &Ask::get("/healthz")).await.is_ok() {
+                drop(sender.send(http).await);
+            }
+        }));
+    }
+    drop(sender);
+    let mut living = Vec::new();
+    let mut patience = until.since(clock::now()) / 2;
+    while let Some(Some(http)) = clock::timeout(patience, receiver.recv()).await {
+        living.push(http);
+        patience = LATE;
+    }
+    let mut sorted = addresses.to_vec();
+    sorted.sort_by_key(|http| !living.contains(http));
+    sorted
+}
+
+/// Sends a request to one server after the other until one serves it. A read goes on to the next
+/// server when half of the remaining time has passed. A change goes on only if it had no effect, or
+/// cannot take effect twice.
+async fn ask_first(
+    dialer: &Dialer,
+    addresses: &[String],
+    until: HostTime,
+    ask: &Ask<'_>,
+) -> Result<Value, Exit> {
+    let traceparent = std::env::var(client::TRACEPARENT).ok();
+    let api_key = credentials::api_key();
+    let ask = &Ask {
+        traceparent: traceparent.as_deref(),
+        api_key: api_key.as_deref(),
+        ..*ask
+    };
+    let (mut reason, mut silent) = (None, Vec::new());
+    for (index, http) in addresses.iter().enumerate() {
+        let left = until.since(clock::now());
+        let is_last = index + 1 == addresses.len();
+        let patience = match ask.method {
+            "GET" if !is_last => left / 2,
+            _ => left,
+        };
+        match clock::timeout(patience, ask_at(dialer, http, ask)).await {
+            Some(Ok((200, body))) => return Ok(body),
+            Some(Ok((status, body))) => {
+                let refused = refused(status, &body);
+                if !matches!(status, 429 | 503) {
+                    return Err(refused);
+                }
+                reason.get_or_insert(refused.message);
+            }
+            Some(Err(error)) if is_answer_lost(&error) && !may_repeat(ask) => {
+                return Err(in_doubt(http, error));
+            }
+            None if !left.is_zero() && !may_repeat(ask) => {
+                return Err(in_doubt(http, "no answer in time"));
+            }
+            Some(Err(error)) => silent.push(format!("{http}: {error}")),
+            None => silent.push(format!("{http}: no answer in time")),
+        }
+    }
+    Err(match reason {
+        Some(reason) => Exit::new(Code::NoService, reason).with_reason(),
+        None if silent.is_empty() => {
+            Exit::new(Code::NoService, "no server has reported its HTTP address")
+        }
+        None => {
+            let advice =
+                "if HTTP has another address, as at a load balancer, set TENURE_URLS to it";
+            let advice = (silent.len() > 1).then(|| advice.to_owned());
+            silent.extend(advice);
+            Exit::new(Code::NoService, silent.join("; "))
+        }
+    })
+}
+
+/// Whether a request may be sent again although a server may have executed it.
+fn may_repeat(ask: &Ask<'_>) -> bool {
+    let is_harmless = ask.path.ends_with(":verify") || ask.path.ends_with(":transfer-leader");
+    ask.method == "GET" || is_harmless || ask.expect.is_some()
+}
+
+/// The error for a change that got no answer from the server at `http`.
+fn in_doubt(http: &str, why: impl fmt::Display) -> Exit {
+    let advice = "the change may have been made: see `tenure config history` before you repeat it";
+    Exit::new(Code::NoService, format!("{advice}. {http}: {why}"))
+}
+
+fn refused(status: u16, problem: &Value) -> Exit {
+    let [field, detail, code] = ["field", "detail", "code"].map(|name| text(&problem[name]));
+    let field = &print::text(field);
+    let mut message = match detail.contains(field) {
+        true => format!("{detail} ({code})"), // also without a field
+        false => format!("{field}: {detail} ({code})"),
+    };
+    if code == codes::UNKNOWN_ZONE.name {
+        message += &format!(": {}", suggested_commands::for_unknown_zone());
+    }
+    match status {
+        400 | 404 => Exit::usage(message),
+        401 | 403 => Exit::new(Code::NotPermitted, message),
+        _ => Exit::refused(message),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Ask, Code, ask_first, responsive_first};
+    use bytes::BytesMut;
+    use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+    use std::time::Duration;
+    use tenure_rt::net::{Dialer, Listener};
+    use tenure_rt::{block_on, clock, spawn};
+
+    /// The address of a server that reads one request, sends `answer`, and closes the connection.
+    async fn answering(answer: &'static str) -> String {
+        let any = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
+        let server = Listener::bind(any).await.expect("a port is free");
+        let at = server.local_addr().expect("it listens").to_string();
+        drop(spawn(async move {
+            let (incoming, _) = server.accept().await;
+            let mut stream = incoming.greet().await.expect("there is nothing to do");
+            drop(stream.read(&mut BytesMut::new()).await);
+            drop(stream.write_all(&mut BytesMut::from(answer)).await);
+        }));
+        at
+    }
+
+    #[test]
+    fn a_change_whose_answer_is_lost_goes_to_no_other_server() {
+        const SERVED: &str = "HTTP/1.1 200 OK\r\n\r\n{}";
+        let post = |path, expect| Ask {
+            method: "POST",
+            expect,
+            ..Ask::get(path)
+        };
+        let cases = [
+            (post("/v1/users/ci:key", None), Some(Code::NoService)),
+            (post("/v1/members/2:drain", Some(7)), None),
+            (post("/v1/locks/a:verify", None), None),
+            (Ask::get("/v1/config"), None),
+        ];
+        for (ask, expected) in cases {
+            let answer = block_on(async move {
+                let addresses = [answering("HTTP").await, answering(SERVED).await];
+                let until = clock::now().plus(Duration::from_secs(60));
+                ask_first(&Dialer::PLAIN, &addresses, until, &ask).await
+            });
+            let failed = answer.expect("there is a runtime").err();
+            let code = failed.as_ref().map(|exit| exit.code);
+            assert_eq!(code, expected, "{ask:?}: {failed:?}");
+        }
+    }
+
+    /// The system accepts connections for a process that hangs.
+    #[test]
+    fn a_server_that_answers_is_asked_before_those_that_hang() {
+        let sorted = block_on(async {
+            let any = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
+            let hung = [(); 2].map(|()| TcpListener::bind(any).expect("a port is free"));
+            let living = Listener::bind(any).await.expect("a port is free");
+            let at = living.local_addr().expect("it listens").to_string();
+            drop(spawn(async move {
+                let (incoming, _) = living.accept().await;
+                let mut stream = incoming.greet().await.expect("there is nothing to do");
+                drop(stream.read(&mut BytesMut::new()).await);
+                let answer = "HTTP/1.1 200 OK\r\n\r\n{}";
+                drop(stream.write_all(&mut BytesMut::from(answer)).await);
+            }));
+            let hung = hung
+                .iter()
+                .map(|hung| hung.local_addr().expect("it listens").to_string());
+            let addresses: Vec<String> = hung.chain([at.clone()]).collect();
+            let until = clock::now().plus(Duration::from_secs(60));
+            (
+                responsive_first(&Dialer::PLAIN, &addresses, until).await,
+                at,
+            )
+        });
+        let (sorted, living) = sorted.expect("there is a runtime");
+        assert_eq!(sorted.first(), Some(&living));
+    }
+}

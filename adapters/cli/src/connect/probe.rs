@@ -1,0 +1,254 @@
+//! Checks whether the given servers answer, and why not.
+
+use crate::args::DEFAULT_ENDPOINTS;
+use crate::connect::credentials;
+use crate::connect::saved_login::Login;
+use crate::output::exit::{Code, Exit};
+use crate::output::print::joined;
+use bytes::BytesMut;
+use std::io::ErrorKind;
+use std::time::Duration;
+use tenure_client::{Client, Options, Servers};
+use tenure_core::base::ids::ClusterId;
+use tenure_core::base::values::{Address, bare};
+use tenure_core::wire::client::{ClientConnection, ServerMessage};
+use tenure_rt::net::{Dialer, Stream};
+use tenure_rt::sync::mpsc;
+use tenure_rt::tls::{User, is_foreign};
+use tenure_rt::{clock, spawn};
+use tenure_server::console::shell_quote;
+
+/// How long a server may take to accept a connection, and again to answer.
+pub(crate) const PATIENCE: Duration = Duration::from_secs(1);
+
+/// The answer at one endpoint.
+pub(crate) struct EndpointAnswer {
+    pub(crate) endpoint: String,
+    /// The servers of the cluster, or why this endpoint did not answer.
+    pub(crate) answer: Result<Servers, String>,
+    /// The cluster of the server there, if it has sent a hello.
+    pub(crate) cluster: Option<ClusterId>,
+    /// Whether the endpoint is a port for HTTP. Then the answer is that of the native port beside it.
+    pub(crate) is_http: bool,
+    /// Whether nothing listens at the endpoint.
+    is_refused: bool,
+    /// Whether the server there needs an API key and this process has none, or credentials of another
+    /// cluster.
+    lacks_credentials: bool,
+}
+
+/// Asks all endpoints at once for the servers of the cluster. A server without a leader answers
+/// too.
+pub(crate) async fn ask_each(endpoints: &[String]) -> Vec<EndpointAnswer> {
+    let ask = |endpoint: &String| spawn(ask_one(endpoint.clone()));
+    let asked: Vec<_> = endpoints.iter().map(ask).collect();
+    let mut all = Vec::with_capacity(asked.len());
+    for one in asked {
+        all.extend(one.await);
+    }
+    all
+}
+
+/// The addresses in `TENURE_URLS`, the variable of the clients for Python and TypeScript. An invalid
+/// one stays as it is, and fails when it is dialed.
+pub(crate) fn urls() -> Vec<String> {
+    let urls = std::env::var("TENURE_URLS").unwrap_or_default();
+    let urls = bare(&urls).split([',', ' ']).filter(|url| !url.is_empty());
+    let parsed =
+        |url: &str| Options::parse_endpoint(url).map_or_else(|_| url.to_owned(), String::from);
+    urls.map(parsed).collect()
+}
+
+/// The answers of the endpoints, until one has listed the servers of the cluster, or none does so
+/// soon.
+pub(crate) async fn until_one_answers(endpoints: &[String]) -> Vec<EndpointAnswer> {
+    let (sender, mut receiver) = mpsc::channel(endpoints.len().max(1));
+    for endpoint in endpoints.iter().cloned() {
+        let sender = sender.clone();
+        drop(spawn(async move {
+            drop(sender.send(ask_one(endpoint).await).await)
+        }));
+    }
+    drop(sender);
+    let until = clock::now().plus(3 * PATIENCE);
+    let mut answers: Vec<EndpointAnswer> = Vec::new();
+    while answers.last().is_none_or(|one| one.answer.is_err())
+        && let Some(Some(one)) = clock::timeout(until.since(clock::now()), receiver.recv()).await
+    {
+        answers.push(one);
+    }
+    answers
+}
+
+async fn ask_one(endpoint: String) -> EndpointAnswer {
+    let given = ask_port(endpoint).await;
+    let http = Address::parse(&given.endpoint)
+        .ok()
+        .filter(|_| given.is_http);
+    let Some(native) = http.as_ref().and_then(Options::native_beside) else {
+        return given;
+    };
+    let beside = ask_port(native.to_string()).await;
+    let explained = |why| {
+        format!(
+            "is a port for HTTP, and the native port is not {native} ({why}): set --endpoints or TENURE_ENDPOINTS to the native address"
+        )
+    };
+    EndpointAnswer {
+        answer: beside.answer.map_err(explained),
+        cluster: beside.cluster,
+        lacks_credentials: beside.lacks_credentials,
+        ..given
+    }
+}
+
+async fn ask_port(endpoint: String) -> EndpointAnswer {
+    let (mut is_refused, mut is_http, mut cluster) = (false, false, None);
+    let mut lacks_credentials = false;
+    let answer = match credentials::dialer().dial(&endpoint, PATIENCE).await {
+        Err(error) => {
+            is_refused = error.kind() == ErrorKind::ConnectionRefused;
+            lacks_credentials = is_foreign(&error);
+            Err(error.to_string())
+        }
+        Ok(stream) => match greeting(stream).await {
+            Greeting::WantsTls => {
+                lacks_credentials = true;
+                Err(format!(
+                    "uses TLS, and needs an API key: run `tenure login {}`, set TENURE_API_KEY, or add --root PATH with the server's data directory or configuration file",
+                    shell_quote::word(&endpoint)
+                ))
+            }
+            Greeting::Http => {
+                is_http = true;
+                Err("is a port for HTTP".to_owned())
+            }
+            Greeting::Hello(named) => {
+                cluster = Some(named);
+                discover_servers(&endpoint).await
+            }
+            Greeting::Unknown => discover_servers(&endpoint).await,
+        },
+    };
+    EndpointAnswer {
+        endpoint,
+        answer,
+        cluster,
+        is_http,
+        is_refused,
+        lacks_credentials,
+    }
+}
+
+/// Whether a server greets native clients at this address.
+pub(crate) async fn is_native(dialer: &Dialer, address: &str) -> bool {
+    match dialer.dial(address, PATIENCE).await {
+        Ok(stream) => matches!(greeting(stream).await, Greeting::Hello(_)),
+        Err(_) => false,
+    }
+}
+
+/// How a server begins a connection.
+enum Greeting {
+    /// With a hello that names its cluster.
+    Hello(ClusterId),
+    /// It expects TLS, and this client has none.
+    WantsTls,
+    /// It speaks HTTP.
+    Http,
+    /// Too late, or with something else.
+    Unknown,
+}
+
+/// Sends the probe, and reads the first answer. A native port sends its hello, or a TLS alert if it
+/// expects TLS.
+async fn greeting(mut stream: Stream) -> Greeting {
+    const ALERT: u8 = 21; // RFC 8446, section 5.1
+    let is_plain = stream.caller().user() == User::Local;
+    let asked = async {
+        let mut probe = BytesMut::from(&Options::PORT_PROBE[..]);
+        stream.write_all(&mut probe).await.ok()?;
+        let mut input = BytesMut::new();
+        stream.read(&mut input).await.ok()?;
+        if is_plain && input.first() == Some(&ALERT) {
+            return Some(Greeting::WantsTls);
+        }
+        if input.starts_with(b"HTTP/") {
+            let wants_tls = String::from_utf8_lossy(&input).contains("this port uses TLS");
+            return Some(if wants_tls {
+                Greeting::WantsTls
+            } else {
+                Greeting::Http
+            });
+        }
+        let cluster = read_hello(&mut stream, &mut input).await;
+        cluster.map(Greeting::Hello)
+    };
+    let asked = clock::timeout(PATIENCE, asked).await;
+    asked.flatten().unwrap_or(Greeting::Unknown)
+}
+
+async fn read_hello(stream: &mut Stream, input: &mut BytesMut) -> Option<ClusterId> {
+    let mut connection = ClientConnection::default();
+    loop {
+        match connection.read(input).ok()?.map(|read| read.message) {
+            Some(ServerMessage::Hello { cluster, .. }) => return Some(cluster),
+            None if stream.read(input).await.ok()? > 0 => {}
+            Some(_) | None => return None,
+        }
+    }
+}
+
+async fn discover_servers(endpoint: &str) -> Result<Servers, String> {
+    let options = credentials::of_client(Options::new([endpoint]).patience(PATIENCE));
+    let client = Client::connect(options).map_err(|error| error.to_string())?;
+    let servers = client.servers().await;
+    servers.map_err(|error| match error.is_no_service() {
+        true => "accepts connections but does not answer: its process hangs, or it is not a Tenure server"
+            .to_owned(),
+        false => error.to_string(),
+    })
+}
+
+/// Adds the reason for each endpoint to the error that no server answered. If all servers that run
+/// need other credentials, a retry cannot help, and the exit code says so.
+pub(crate) async fn diagnose(error: &str, endpoints: &[String]) -> Exit {
+    let answers = ask_each(endpoints).await;
+    let mut running = answers.iter().filter(|one| !one.is_refused).peekable();
+    let code = match running.peek().is_some() && running.all(|one| one.lacks_credentials) {
+        true => Code::NotPermitted,
+        false => Code::NoService,
+    };
+    Exit::new(code, format!("{error}: {}", why(endpoints, &answers))).with_reason()
+}
+
+fn why(endpoints: &[String], answers: &[EndpointAnswer]) -> String {
+    if answers.iter().all(|one| one.is_refused) {
+        let endpoints = endpoints.join(", ");
+        let has_cluster = endpoints.replace(' ', "") != DEFAULT_ENDPOINTS
+            || credentials::is_root()
+            || Login::saved().is_ok_and(|login| login.is_some());
+        let advice = match has_cluster {
+            true => {
+                "Check that the servers run, and that the addresses are right (--endpoints, TENURE_ENDPOINTS or `tenure login`)"
+            }
+            false => {
+                "Set --endpoints or TENURE_ENDPOINTS to the address of a server, or start one: tenure serve --dev"
+            }
+        };
+        return format!("no server listens at {endpoints}. {advice}");
+    }
+    let each = answers.iter().map(|one| {
+        let said = match &one.answer {
+            Err(error) => error.clone(),
+            Ok(servers) => match servers.servers.iter().find(|server| server.leader) {
+                Some(leader) => format!("answers now, and server {} is the leader", leader.node),
+                None => {
+                    "answers, but there is no leader: a majority of the servers must run".to_owned()
+                }
+            },
+        };
+        format!("{} {said}", one.endpoint)
+    });
+    joined(each, "; ")
+}

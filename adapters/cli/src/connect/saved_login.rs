@@ -1,0 +1,69 @@
+//! The file in which `tenure login` saves an API key and the addresses of the servers.
+
+use serde::{Deserialize, Serialize};
+use std::fs;
+use std::path::{Path, PathBuf};
+
+/// The message for a text that does not have the form of an API key.
+pub(crate) const NO_API_KEY: &str = "not an API key: `tenure user add` prints one, tnr_…_…";
+
+/// The saved result of a login.
+#[derive(Debug, Default, Deserialize, Serialize)]
+pub(crate) struct Login {
+    pub(crate) api_key: String,
+    /// The addresses of the servers for native clients.
+    pub(crate) endpoints: Vec<String>,
+}
+
+/// The file of a login.
+#[derive(Deserialize, Serialize)]
+pub(crate) struct LoginFile {
+    #[serde(flatten)]
+    pub(crate) login: Login,
+    /// The HTTP address at which the user logged in.
+    #[serde(default)]
+    pub(crate) urls: Vec<String>,
+}
+
+/// The HTTP address of the saved login, if these are its endpoints.
+pub(crate) fn saved_urls(endpoints: &[String]) -> Vec<String> {
+    let saved = LoginFile::read().ok().flatten();
+    let saved = saved.filter(|saved| saved.login.endpoints == endpoints);
+    saved.map_or_else(Vec::new, |saved| saved.urls)
+}
+
+impl Login {
+    /// Reads the saved login, if there is one.
+    pub(crate) fn saved() -> Result<Option<Self>, String> {
+        Ok(LoginFile::read()?.map(|saved| saved.login))
+    }
+}
+
+impl LoginFile {
+    fn read() -> Result<Option<Self>, String> {
+        let Some(file) = folder().map(|folder| folder.join("login")) else {
+            return Ok(None);
+        };
+        // Either there is no login, or HOME belongs to another account than that of this process.
+        let Ok(bytes) = fs::read(&file) else {
+            return Ok(None);
+        };
+        let login = serde_json::from_slice(&bytes).map(Some);
+        login.map_err(|error| format!("{}: {error}", file.display()))
+    }
+}
+
+/// The folder of the saved login, according to the XDG Base Directory Specification.
+pub(crate) fn folder() -> Option<PathBuf> {
+    let set = |name| std::env::var_os(name).filter(|path| !path.is_empty());
+    let config = set("XDG_CONFIG_HOME").map(PathBuf::from);
+    let config = config.filter(|path| path.is_absolute());
+    let config = config.or_else(|| set("HOME").map(|home| Path::new(&home).join(".config")));
+    config.map(|config| config.join("tenure"))
+}
+
+/// The identifier of the certificate authority of the cluster that issued this API key.
+pub(crate) fn cluster_of(api_key: &str) -> Option<&str> {
+    let (_, authority) = api_key.strip_prefix("tnr_")?.split_once('_')?;
+    Some(authority)
+}

@@ -1,0 +1,10 @@
+//! What the program prints, and its exit codes.
+
+pub(crate) mod escape;
+pub(crate) mod exit;
+pub(crate) mod json;
+pub(crate) mod lock_view;
+pub(crate) mod log;
+pub(crate) mod print;
+pub(crate) mod suggested_commands;
+pub(crate) mod table;

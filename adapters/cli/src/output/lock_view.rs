@@ -1,0 +1,201 @@
+//! Formats the state of a lock: as text, as a row of a table, and as JSON.
+
+use crate::output::print::{age, hex, joined, lock_name, mode, ordinal, shared, text, time};
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+use tenure_client::{
+    Blocker, CardView, Fence, HolderView, Key, LockView, Mode, SessionId, Version, WaiterView,
+};
+use tenure_core::base::limits::HOLDERS_SHOWN_MAX;
+use tenure_core::protocol::key::KeyKind;
+
+/// The output of `show`.
+pub(crate) fn lines(view: &LockView) -> Vec<String> {
+    let name = lock_name(&view.key);
+    let state = match &*view.holders {
+        [] if !view.delays.is_empty() => "closed by a lock delay".to_owned(),
+        [] if has_idle_workers(view) => "workers wait for an item".to_owned(),
+        [] if view.waiting > 0 => "no holder, but clients wait".to_owned(),
+        [] => "free".to_owned(),
+        [one] => format!("{}   fence {}", taken(view), one.fence),
+        many => format!("{}   {} holders", taken(view), count(many)),
+    };
+    let mut lines = vec![format!("{name}   {state}")];
+    for holder in &view.holders {
+        lines.push(holder_line(holder, view.holders.len() > 1));
+        lines.extend(others(&holder.others));
+    }
+    if view.holders.len() >= HOLDERS_SHOWN_MAX {
+        lines.push(only_some(HOLDERS_SHOWN_MAX));
+    }
+    lines.extend(view.delays.iter().map(|lost| {
+        let (holder_name, left) = (text(&lost.holder), time(lost.delay_ms.unwrap_or_default()));
+        format!(
+            "  lost by   {holder_name}   fence {}   free in {left}",
+            lost.fence
+        )
+    }));
+    lines.extend((1..).zip(&view.waiters).map(waiter_line));
+    let shown = u64::try_from(view.waiters.len()).unwrap_or(u64::MAX);
+    if let more @ 1.. = view.waiting.saturating_sub(shown) {
+        lines.push(format!("  and {more} more waiting"));
+    }
+    lines.extend(view.card.iter().flat_map(metadata_lines));
+    lines
+}
+
+fn has_idle_workers(view: &LockView) -> bool {
+    view.waiting > 0 && view.key.kind() == KeyKind::Workers
+}
+
+/// The other locks of the same claim, which end with this one.
+pub(crate) fn others(others: &[Key]) -> Option<String> {
+    let names = joined(others.iter().map(lock_name), ", ");
+    (!others.is_empty())
+        .then(|| format!("  with      {names}: one claim, whose locks end together"))
+}
+
+/// The line that says that a list is incomplete.
+pub(crate) fn only_some(shown: usize) -> String {
+    format!("  and perhaps more: only {shown} are shown")
+}
+
+fn count(holders: &[HolderView]) -> String {
+    match holders.len() {
+        HOLDERS_SHOWN_MAX.. => format!("{HOLDERS_SHOWN_MAX} or more"),
+        count => count.to_string(),
+    }
+}
+
+/// The mode in which a lock is held, or how many of its permits are taken.
+fn taken(view: &LockView) -> String {
+    let permits = view.holders.iter().filter_map(|holder| match holder.mode {
+        Mode::Permits { n, capacity } => Some((u64::from(n), capacity)),
+        _ => None,
+    });
+    let permits = permits.reduce(|(sum, _), (n, capacity)| (sum + n, capacity));
+    if let Some((taken, capacity)) = permits {
+        return format!("{taken} of {capacity}");
+    }
+    let modes: BTreeSet<&str> = view.holders.iter().map(|held| held.mode.name()).collect();
+    joined(modes, "+")
+}
+
+/// One of several holders is shown with its fence.
+fn holder_line(holder: &HolderView, is_one_of_many: bool) -> String {
+    let mut line = format!("  held by   {}", text(&holder.holder));
+    let mut say = |words: String| line += &format!("   {words}");
+    if is_one_of_many {
+        say(format!("{}   fence {}", mode(holder.mode), holder.fence));
+    }
+    say(format!("{} ago", time(holder.held_ms)));
+    if let Some(left) = holder.remaining_ms {
+        say(format!("{} left", time(left)));
+    }
+    if let Some(left) = holder.revoked_ms {
+        say(format!("revoked, ends in {}", time(left)));
+    }
+    if let Some(session) = holder.session {
+        say(format!("session {}", session.to_hex()));
+    }
+    line
+}
+
+fn waiter_line((place, waiter): (u64, &WaiterView)) -> String {
+    let (holder_name, since) = (text(&waiter.holder), time(waiter.waiting_ms));
+    let priority = match waiter.priority {
+        0 => String::new(),
+        priority => format!("   priority {priority}"),
+    };
+    let (place, ticket) = (ordinal(place), waiter.ticket);
+    format!("  {place:<7}   {holder_name}   waiting {since}{priority}   ticket {ticket}")
+}
+
+/// The value, labels and taints of a lock, and its gate.
+fn metadata_lines(card: &CardView) -> impl Iterator<Item = String> {
+    let written = format!("  written   {}", text(&card.value));
+    let mut written = written.trim_end().to_owned();
+    for (name, tags) in [("labels", &card.labels), ("taints", &card.taints)] {
+        if !tags.is_empty() {
+            written += &format!("   {name} {}", text(tags.to_string()));
+        }
+    }
+    let written = (card.version > Version::default()).then_some(written);
+    let gate = (card.gate > Fence::default()).then(|| format!("  gate      fence {}", card.gate));
+    written.into_iter().chain(gate)
+}
+
+/// A row of `ls`.
+pub(crate) fn row(view: &LockView) -> [String; 5] {
+    let (held, left, holder_name) = match (&*view.holders, view.delays.first()) {
+        ([one], _) => (taken(view), one.remaining_ms, text(&one.holder)),
+        ([first, others @ ..], _) => {
+            let others = format!("{} and {} more", text(&first.holder), others.len());
+            (taken(view), first.remaining_ms, others)
+        }
+        ([], Some(lost)) => ("delayed".to_owned(), lost.delay_ms, text(&lost.holder)),
+        ([], None) if has_idle_workers(view) => ("no item".to_owned(), None, String::new()),
+        ([], None) if view.waiting > 0 => ("reserved".to_owned(), None, String::new()),
+        ([], None) => ("free".to_owned(), None, String::new()),
+    };
+    let (name, waiting) = (lock_name(&view.key), view.waiting.to_string());
+    [name, held, age(left), waiting, holder_name]
+}
+
+/// The output of `show -o json` and `ls -o json`.
+pub(crate) fn json(view: &LockView) -> Value {
+    let holder = |holder: &HolderView| {
+        let value = json!({
+            "holder": crate::output::print::exact(&holder.holder),
+            "fence": holder.fence.get(),
+            "session": holder.session.map(SessionId::to_hex),
+            "held_ms": holder.held_ms,
+            "remaining_ms": holder.remaining_ms,
+            "revoked_ms": holder.revoked_ms,
+            "others": holder.others.iter().map(ToString::to_string).collect::<Vec<_>>(),
+        });
+        shared(value, holder.mode)
+    };
+    let waiter = |waiter: &WaiterView| {
+        let value = json!({
+            "holder": crate::output::print::exact(&waiter.holder),
+            "ticket": waiter.ticket.to_string(),
+            "waiting_ms": waiter.waiting_ms,
+            "priority": waiter.priority,
+        });
+        shared(value, waiter.mode)
+    };
+    let lost = |lost: &Blocker| {
+        let value = json!({
+            "holder": crate::output::print::exact(&lost.holder),
+            "fence": lost.fence.get(),
+            "lock_delay_remaining_ms": lost.delay_ms,
+        });
+        shared(value, lost.mode)
+    };
+    let card = |card: &CardView| {
+        json!({
+            "version": card.version.to_string(),
+            "value": str::from_utf8(&card.value).ok(),
+            "value_hex": str::from_utf8(&card.value).is_err().then(|| hex(&card.value)),
+            "fence": card.fence.get(),
+            "labels": card.labels.to_string(),
+            "taints": card.taints.to_string(),
+        })
+    };
+    let written = view.card.as_ref();
+    let written = written.filter(|card| card.version > Version::default());
+    let gate = view.card.as_ref().map(|card| card.gate.get());
+    json!({
+        "lock": view.key.to_string(),
+        "holders": view.holders.iter().map(holder).collect::<Vec<_>>(),
+        "lost": view.delays.iter().map(lost).collect::<Vec<_>>(),
+        "waiters": view.waiters.iter().map(waiter).collect::<Vec<_>>(),
+        "waiting": view.waiting,
+        "written": written.map(card),
+        "gate": gate.filter(|gate| *gate > 0),
+    })
+}
+
+#[cfg(test)]
+mod tests;

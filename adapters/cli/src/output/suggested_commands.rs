@@ -1,0 +1,206 @@
+//! Completes the commands that messages suggest, so that they work when pasted.
+//!
+//! A suggested command must reach the same cluster as the one that printed it. It inherits the
+//! environment and the saved login, but not the flags. A message marks a command by backquotes, or
+//! puts it after a colon.
+
+use crate::output::print::joined;
+use clap::{Arg, Command};
+use std::ffi::OsString;
+use std::sync::OnceLock;
+use tenure_client::codes;
+use tenure_server::console::shell_quote;
+
+const PROGRAM: &str = "tenure ";
+/// The flags that select the cluster, the user and the zone.
+const INHERITED: [&str; 3] = ["--endpoints", "--root", "--zone"];
+/// The commands on which `--zone` has no effect.
+const CLUSTER_WIDE: [&str; 5] = ["config", "member", "snapshot", "token-key", "zone"];
+/// The texts that end a command, outside of quotes.
+const ENDS: [&str; 8] = ["`", "\n", "; ", ", ", ". ", ": ", " (", " -- "];
+
+/// A flag and its value.
+type Flag = (&'static str, String);
+
+/// The flags in the arguments of this process, and the parser that knows which command takes them.
+struct Invocation {
+    flags: Vec<Flag>,
+    parser: fn() -> Command,
+}
+
+static INVOCATION: OnceLock<Invocation> = OnceLock::new();
+
+/// Stores the flags in the arguments of this process.
+pub(crate) fn remember(arguments: &[OsString], parser: fn() -> Command) {
+    let flags = inherited_flags(arguments);
+    INVOCATION.get_or_init(|| Invocation { flags, parser });
+}
+
+/// Adds the user's flags to the commands in a message, and lets no error code follow a command.
+pub(crate) fn complete(message: &str) -> String {
+    let lines = message.split('\n');
+    let lines = lines.map(|line| with_code_before_command(line).unwrap_or_else(|| line.to_owned()));
+    let message = joined(lines, "\n");
+    match INVOCATION.get() {
+        Some(invocation) => with_flags(&message, invocation),
+        None => message,
+    }
+}
+
+/// A refusal ends with its code in parentheses. If that follows a command, this moves it before the
+/// clause with the command, so that the user can copy the rest of the line.
+fn with_code_before_command(line: &str) -> Option<String> {
+    let (text, code) = line.strip_suffix(')')?.rsplit_once(" (")?;
+    codes::ALL.iter().find(|known| known.name == code)?;
+    let is_last_command =
+        |rest: &str| rest.starts_with(PROGRAM) && first_command(rest).0 == rest.len();
+    let mut colons = text.match_indices(": ").map(|(at, _)| at);
+    let colon = colons.find(|at| &text[..*at] != "tenure" && is_last_command(&text[at + 2..]))?;
+    let (problem, advice) = text.split_at(text[..colon].rfind("; ").unwrap_or(colon));
+    Some(format!("{problem} ({code}){advice}"))
+}
+
+/// The advice for a request in a zone that does not exist.
+pub(crate) fn for_unknown_zone() -> String {
+    let flag = given().iter().find(|(name, _)| *name == "--zone");
+    let zone = flag.map(|(_, zone)| zone.clone());
+    let zone = zone.or_else(|| std::env::var("TENURE_ZONE").ok());
+    let zone = crate::output::print::text(&*shell_quote::word(zone.unwrap_or_default()));
+    format!(
+        "`tenure zone ls` lists the zones, and `tenure zone {zone} locks=none` creates this one"
+    )
+}
+
+fn given() -> &'static [Flag] {
+    INVOCATION.get().map_or(&[], |invocation| &invocation.flags)
+}
+
+fn inherited_flags(arguments: &[OsString]) -> Vec<Flag> {
+    let words = arguments.iter().map(|word| word.to_string_lossy());
+    let mut words = words.take_while(|word| word != "--");
+    let mut flags = Vec::new();
+    while let Some(word) = words.next() {
+        let (name, value) = word.split_once('=').unzip();
+        let is_it = |flag: &&str| *flag == name.unwrap_or(&word);
+        if let Some(flag) = INHERITED.into_iter().find(is_it) {
+            let value = value.map(str::to_owned);
+            let value = value.or_else(|| words.next().map(String::from));
+            flags.extend(value.map(|value| (flag, value)));
+        }
+    }
+    flags
+}
+
+fn with_flags(message: &str, invocation: &Invocation) -> String {
+    let (mut done, mut rest) = (String::new(), message);
+    while let Some(at) = rest.find(PROGRAM).filter(|_| !invocation.flags.is_empty()) {
+        done += &rest[..at];
+        rest = &rest[at..];
+        // After the program's name, a message may begin with the name of a lock.
+        let follows_colon = done.ends_with(": ") && done != "tenure: ";
+        let (length, missing) = match done.is_empty() || done.ends_with('`') || follows_colon {
+            true => {
+                let (length, outline) = first_command(rest);
+                (length, missing_flags(&outline, invocation))
+            }
+            false => (PROGRAM.len(), String::new()),
+        };
+        done += &rest[..length];
+        done += &missing;
+        rest = &rest[length..];
+    }
+    done + rest
+}
+
+/// The length of the command at the start of `text`, and the command without what it quotes.
+fn first_command(text: &str) -> (usize, String) {
+    let (mut outline, mut is_quoted) = (String::new(), false);
+    let mut letters = text.char_indices();
+    while let Some((at, letter)) = letters.next() {
+        match letter {
+            '\'' => is_quoted = !is_quoted,
+            _ if is_quoted => continue,
+            '\\' => drop(letters.next()),
+            _ if ENDS.iter().any(|end| text[at..].starts_with(end)) => return (at, outline),
+            _ => {}
+        }
+        outline.push(letter);
+    }
+    (text.len(), outline)
+}
+
+/// The flags that a command takes and does not have. None if it is only mentioned by its name.
+fn missing_flags(outline: &str, Invocation { flags, parser }: &Invocation) -> String {
+    let words: Vec<&str> = outline.split_whitespace().skip(1).collect();
+    let (mut command, mut arguments) = (&parser(), words.as_slice());
+    while let [name, rest @ ..] = arguments
+        && let Some(inner) = command.find_subcommand(name)
+    {
+        (command, arguments) = (inner, rest);
+    }
+    let is_mention = arguments.is_empty() && command.get_arguments().any(Arg::is_required_set);
+    if is_mention || arguments.contains(&"--help") {
+        return String::new();
+    }
+    let is_cluster_wide = words.first().is_some_and(|it| CLUSTER_WIDE.contains(it));
+    let is_missing = |(flag, _): &&Flag| {
+        let mut known = command.get_arguments();
+        known.any(|it| it.get_long() == flag.strip_prefix("--"))
+            && !arguments.contains(flag)
+            && !(is_cluster_wide && *flag == "--zone")
+    };
+    let written = |(flag, value): &Flag| format!(" {flag} {}", shell_quote::word(value));
+    flags.iter().filter(is_missing).map(written).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Invocation, complete, inherited_flags, with_flags};
+    use crate::commands::Cli;
+    use clap::CommandFactory as _;
+
+    #[test]
+    fn the_code_of_a_refusal_does_not_follow_a_command() {
+        // C marks the place of the code.
+        for marked in [
+            "tenure: ci may notC; allow it: tenure user allow 'ci' 'lock a; b: tenure (c)'",
+            "tenure: first runC: tenure member undrain 2",
+            "tenure: run: tenure doctor; then try againC",
+            "tenure: tenure ls is heldC",
+        ] {
+            let message = marked.replace('C', "") + " (forbidden)\n";
+            assert_eq!(
+                complete(&message),
+                marked.replace('C', " (forbidden)") + "\n"
+            );
+        }
+        let remark = "tenure: run: tenure doctor (as root)";
+        assert_eq!(complete(remark), remark);
+    }
+
+    #[test]
+    fn a_command_gets_the_flags_that_it_takes_and_lacks() {
+        let typed = [
+            "lock", "a", "--root", "my d", "--zone=z", "--", "--root", "x",
+        ];
+        let flags = inherited_flags(&typed.map(Into::into));
+        let parser = Cli::command;
+        let invocation = Invocation { flags, parser };
+        // R and Z mark the places of the flags.
+        for marked in [
+            "tenure member undrain 2R",
+            "see `tenure lsRZ`, or `tenure ls --zone yR`",
+            "allow it: tenure user allow 'a`' 'lock b'\\''s; (--zone 'RZ (forbidden)",
+            "if so: tenure member remove 2R; else: tenure doctorRZ\n",
+            "run: tenure lock aRZ -- make",
+            "`tenure user add` prints one; see `tenure snapshot save --help`",
+            "start one: tenure serve --dev",
+            "tenure: tenure ls is held by tenure top",
+        ] {
+            let message = marked.replace(['R', 'Z'], "");
+            let expected = marked.replace('R', " --root 'my d'");
+            let expected = expected.replace('Z', " --zone z");
+            assert_eq!(with_flags(&message, &invocation), expected);
+        }
+    }
+}

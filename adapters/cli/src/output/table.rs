@@ -1,0 +1,163 @@
+//! Tables with aligned columns, cut at the width of the terminal.
+
+use crate::output::exit::Exit;
+use crate::output::print::{escaped, joined, lines};
+use crossterm::style::Stylize as _;
+use rustix::termios::tcgetwinsize;
+use std::io::IsTerminal as _;
+use tenure_core::base::limits::HOLDER_BYTES_MAX;
+use unicode_width::{UnicodeWidthChar as _, UnicodeWidthStr as _};
+
+/// The largest width of a column. Names of holders fit, and a single long name of a lock does not
+/// widen the column for all rows. On a terminal a column gets at most half of the width and is cut
+/// there.
+const COLUMN_MAX: usize = HOLDER_BYTES_MAX;
+
+/// A table with `N` columns that is printed page by page.
+pub(crate) struct TablePrinter<const N: usize> {
+    head: Option<[&'static str; N]>,
+    widths: [usize; N],
+    /// The width of the terminal. Output for programs is never cut.
+    ends_at: Option<usize>,
+}
+
+impl<const N: usize> TablePrinter<N> {
+    pub(crate) fn new(head: [&'static str; N]) -> Self {
+        Self::within(head, columns())
+    }
+
+    /// A table for a screen of this width, or without a limit.
+    pub(crate) fn within(head: [&'static str; N], ends_at: Option<usize>) -> Self {
+        Self {
+            widths: head.map(str::width),
+            head: Some(head),
+            ends_at,
+        }
+    }
+
+    /// Prints a page. The header comes before the first page, even if that is empty.
+    pub(crate) fn page(&mut self, rows: impl IntoIterator<Item = [String; N]>) -> Result<(), Exit> {
+        lines(self.rows(&Vec::from_iter(rows)))
+    }
+
+    pub(crate) fn rows(&mut self, rows: &[[String; N]]) -> Vec<String> {
+        let widest = self.ends_at.map_or(COLUMN_MAX, |width| width / 2);
+        // Escapes are wider than the characters that they stand for.
+        let visible = |row: &[String; N]| row.each_ref().map(|cell| escaped(cell));
+        let rows = Vec::from_iter(rows.iter().map(visible));
+        for row in &rows {
+            for (width, cell) in self.widths.iter_mut().zip(row) {
+                *width = cell.width().min(widest).max(*width);
+            }
+        }
+        let head = self.head.take().map(|head| head.map(str::to_owned));
+        let all = head.iter().chain(&rows);
+        all.map(|row| self.row(row)).collect()
+    }
+
+    fn row(&self, row: &[String; N]) -> String {
+        let cells = self.widths.iter().zip(row);
+        let cells = cells.map(|(width, cell)| match self.ends_at {
+            Some(_) => padded(&cut(cell, *width), *width),
+            None => padded(cell, *width),
+        });
+        let text = joined(cells, "  ");
+        let text = text.trim_end();
+        self.ends_at
+            .map_or_else(|| text.to_owned(), |width| cut(text, width))
+    }
+}
+
+/// The width of the terminal, if standard output is one.
+fn columns() -> Option<usize> {
+    let out = std::io::stdout();
+    let size = out.is_terminal().then(|| tcgetwinsize(&out).ok()).flatten();
+    let columns = size.map(|size| usize::from(size.ws_col));
+    columns.filter(|columns| *columns > 0)
+}
+
+fn padded(text: &str, width: usize) -> String {
+    let missing = width.saturating_sub(text.width());
+    format!("{text}{}", " ".repeat(missing))
+}
+
+/// Cuts a text to this width.
+pub(crate) fn cut(text: &str, width: usize) -> String {
+    if text.width() <= width {
+        return text.to_owned();
+    }
+    let mut left = width.saturating_sub(1); // for the sign that something is missing
+    let fits = |letter: &char| {
+        let needed = letter.width().unwrap_or_default();
+        let fits = needed <= left;
+        left = left.saturating_sub(needed);
+        fits
+    };
+    let kept: String = text.chars().take_while(fits).collect();
+    if width == 0 { kept } else { kept + "…" }
+}
+
+/// The colour of a text.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Tone {
+    Plain,
+    Good,
+    Warning,
+    Bad,
+    Head,
+}
+
+/// Colours a text if standard output is a terminal and `NO_COLOR` is not set.
+pub(crate) fn paint(text: &str, tone: Tone) -> String {
+    let is_plain = std::env::var_os("NO_COLOR").is_some_and(|said| !said.is_empty());
+    if is_plain || !std::io::stdout().is_terminal() {
+        return text.to_owned();
+    }
+    // The dark colours are also readable on a white background.
+    let painted = match tone {
+        Tone::Plain => return text.to_owned(),
+        Tone::Good => text.dark_green(),
+        Tone::Warning => text.dark_yellow(),
+        Tone::Bad => text.dark_red().bold(),
+        Tone::Head => text.bold(),
+    };
+    painted.to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{TablePrinter, cut};
+
+    fn table(ends_at: Option<usize>) -> TablePrinter<3> {
+        TablePrinter::within(["LOCK", "LEFT", "HOLDER"], ends_at)
+    }
+
+    #[test]
+    fn columns_are_as_wide_as_what_stands_in_them() {
+        let row = |cells: [&str; 3]| cells.map(str::to_owned);
+        let mut table = table(None);
+        let rows = [row(["a", "20 s", "ann"]), row(["倉庫/7", "-", "bob"])];
+        let wanted = [
+            "LOCK    LEFT  HOLDER",
+            "a       20 s  ann",
+            "倉庫/7  -     bob",
+        ];
+        assert_eq!(table.rows(&rows), wanted);
+        let next = [row(["a/longer/name", "1 s", ""])];
+        assert_eq!(table.rows(&next), ["a/longer/name  1 s"]);
+        let endless = "x".repeat(200);
+        let after = [row([&endless, "1 s", "ann"]), row(["b", "1 s", "ann"])];
+        let rows = table.rows(&after);
+        assert!(rows[0].starts_with(&endless) && rows[1].len() < 200);
+    }
+
+    #[test]
+    fn lines_end_where_the_terminal_does() {
+        let rows = [["deploy/prod", "20 s", "alice@host-7"].map(str::to_owned)];
+        let wanted = ["LOCK       LEFT  …", "deploy/p…  20 s  …"];
+        assert_eq!(table(Some(18)).rows(&rows), wanted);
+        assert_eq!(cut("倉庫", 3), "倉…");
+        assert_eq!(cut("fits", 4), "fits");
+        assert_eq!(cut("no", 0), "");
+    }
+}

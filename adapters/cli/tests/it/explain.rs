@@ -1,0 +1,42 @@
+//! `--explain`: reports what would happen, and changes nothing.
+
+use crate::commands::{Service, token_of};
+use crate::runner::assert_fails;
+
+#[test]
+fn an_operator_asks_first() {
+    let service = Service::start();
+    let words = ["acquire", "backup/db", "--holder", "cron", "-o", "json"];
+    let token = token_of(&service.good(&words));
+    let fence = token.split('.').next().expect("it begins with the fence");
+    let explained = |words: &[&str]| {
+        let words = [words, &["--explain"]].concat();
+        service.good(&words)
+    };
+    let ends = format!(
+        "The request would succeed, and end this grant:\n  held by   cron   fence {fence}\n"
+    );
+    let why = ["backup/db", "--reason", "late", "--explain", "--fence"];
+    for verb in ["revoke", "force-unlock"] {
+        let words = [&[verb], &why[..]].concat();
+        assert_eq!(service.good(&[&words[..], &[fence]].concat()), ends);
+        let refused = service.run(&[&words[..], &["7"]].concat());
+        assert_fails(&refused, 1, &["it would be refused: ", "cron under fence"]);
+    }
+    let held = service.run(&["explain", "backup/db", "-o", "json"]);
+    assert_fails(&held, 1, &["it would be refused: the lock is held"]);
+    let said = String::from_utf8_lossy(&held.stdout);
+    assert!(said.contains(r#""would":"fail""#), "{said}");
+    let release = ["release", "backup/db", "--token"];
+    assert_eq!(explained(&[&release[..], &[&token]].concat()), ends);
+    let free = "The request would succeed, and no holder would lose a lock.\n";
+    assert_eq!(explained(&["write", "backup/db", "--value", "x"]), free);
+    let wrong = service.run(&[&release[..], &[&format!("1{token}"), "--explain"]].concat());
+    assert_fails(&wrong, 1, &["proof"]);
+
+    let shown = service.good(&["show", "backup/db"]);
+    assert!(
+        shown.contains("cron") && !shown.contains("written"),
+        "{shown}"
+    );
+}

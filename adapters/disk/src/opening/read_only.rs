@@ -1,0 +1,126 @@
+//! Reads the data directory of a stopped server, and changes nothing. So the disk may be full or
+//! read-only, and the reader may be another user.
+
+use super::{DiskOptions, Opening, SUPERBLOCK, check_formatted};
+use crate::directory_lock::DirectoryLock;
+use crate::disk::DiskState;
+use crate::error::DiskError;
+use crate::files::Files;
+use crate::log_end_file::{EndFile, check_end};
+use crate::log_read::LogRead;
+use crate::segments::Segments;
+use crate::snapshots::SnapshotFiles;
+use crate::superblock::SuperblockFile;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+use tenure_core::base::ids::Slot;
+use tenure_core::entry::Entry;
+use tenure_core::replica::record::Recovered;
+use tenure_core::wal::writer::Writer;
+
+/// The log of a stopped server.
+pub struct StoredLog {
+    dir: PathBuf,
+    segments: Segments,
+    /// Only its index is used.
+    writer: Writer,
+    end_check: Result<(), DiskError>,
+    _lock: Arc<DirectoryLock>,
+}
+
+impl Opening {
+    /// Like [`Opening::begin`], for [`Opening::finish_reading`].
+    ///
+    /// # Errors
+    ///
+    /// The directory is in use or has no valid superblock; or a system call failed.
+    pub fn begin_reading(dir: &Path) -> Result<Self, DiskError> {
+        check_formatted(dir)?;
+        Self::reading(dir, DirectoryLock::take_for_reading(dir)?)
+    }
+
+    /// Like [`Opening::begin_reading`], but a server may start meanwhile. Its changes can look like
+    /// damage.
+    ///
+    /// # Errors
+    ///
+    /// As for [`Opening::begin_reading`].
+    pub fn begin_checking(dir: &Path) -> Result<Self, DiskError> {
+        check_formatted(dir)?;
+        drop(DirectoryLock::take_for_reading(dir)?);
+        Self::reading(dir, DirectoryLock::none())
+    }
+
+    fn reading(dir: &Path, lock: DirectoryLock) -> Result<Self, DiskError> {
+        let (files, lock) = (Files::read_only(), Arc::new(lock));
+        let file = SuperblockFile::open(&dir.join(SUPERBLOCK), files.clone())?;
+        // Nothing is sent, so the new boot need not be stored.
+        let superblock = file.read(dir, Duration::ZERO)?.done();
+        let identity = superblock.superblock().identity;
+        let segments = Segments::of(dir, files.clone());
+        let shared = Arc::new(DiskState::default());
+        let keeper = SnapshotFiles::of(dir, identity.cluster, files, shared.clone(), lock.clone());
+        Ok(Self {
+            dir: dir.to_owned(),
+            lock,
+            options: DiskOptions::default(),
+            segments,
+            file,
+            superblock,
+            // `finish_reading` reports an error of this file.
+            reached: EndFile::read(dir, identity.incarnation).unwrap_or_default(),
+            shared,
+            newest: keeper.named()?.first().copied(),
+            keeper,
+            log: None,
+        })
+    }
+
+    /// Recovers the log above the snapshot that was read. A log without its end is no error, since
+    /// it may be the best that is left: see [`StoredLog::check_end`].
+    ///
+    /// # Errors
+    ///
+    /// The log begins above the snapshot, or is damaged; or a system call failed.
+    pub fn finish_reading(mut self) -> Result<(StoredLog, Recovered), DiskError> {
+        let tail = self.read_log()?.tail;
+        let reached = EndFile::read(&self.dir, self.superblock().identity.incarnation);
+        let end_check = reached.and_then(|reached| check_end(&self.dir, reached, tail.end()));
+        let (recovered, writer) = tail.done();
+        let log = StoredLog {
+            dir: self.dir,
+            segments: self.segments,
+            writer,
+            end_check,
+            _lock: self.lock,
+        };
+        Ok((log, recovered))
+    }
+}
+
+impl StoredLog {
+    /// Reads what [`crate::Disk::plan_read`] would.
+    ///
+    /// # Errors
+    ///
+    /// A segment can't be read, or is damaged.
+    pub fn load(&mut self, from: Slot, upto: Slot) -> Result<Vec<Entry>, DiskError> {
+        let read = LogRead {
+            dir: self.dir.clone(),
+            segments: self.segments.clone(),
+            plan: self.writer.index().plan(from, upto),
+            unsynced: None,
+        };
+        read.run()
+    }
+
+    /// Checks that the log has all that was ever synced to it.
+    ///
+    /// # Errors
+    ///
+    /// The log has lost its end, or the file that would tell is damaged. A server would not start.
+    pub fn check_end(self) -> Result<(), DiskError> {
+        self.end_check
+    }
+}

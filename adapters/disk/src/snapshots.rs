@@ -1,0 +1,482 @@
+//! Snapshots in files, and the removal of the log segments that they replace. Every call may take
+//! long, so all run on a separate thread.
+//!
+//! A snapshot is written to `tmp/`, synced and renamed into `snap/`, and then the folder is synced.
+//! So a snapshot in `snap/` is whole, and stays after [`Kept::Durable`]. No list of snapshots is
+//! needed: the highest name is the newest.
+//!
+//! A start never falls back to an older snapshot. The newest may come from a peer and cover slots
+//! for which the log here holds values that were accepted but never chosen.
+
+use crate::directory_lock::DirectoryLock;
+use crate::disk::DiskState;
+use crate::error::DiskError;
+use crate::files::{self, Files, advise, create_private_folder};
+use crate::truncation::Truncation;
+use bytes::Bytes;
+use rustix::fs::Advice;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Instant;
+use tenure_core::base::ids::{ClusterId, Slot, SnapshotId};
+use tenure_core::machine::Machine;
+use tenure_core::wal::snapshot::{Contents, END_BYTES, Encoder, SnapshotReader, chunks_at_end};
+
+/// The folder of the snapshots in a data directory.
+pub(crate) const FOLDER: &str = "snap";
+/// The folder of a snapshot that is being written.
+pub(crate) const UNFINISHED: &str = "tmp";
+/// How many snapshots are kept: the newest, and the one before, from which the log continues.
+const KEPT: usize = 2;
+/// A snapshot is synced in steps while it is written. The sync of a group goes to the same disk, so
+/// it waits for at most one step.
+const SYNC_EVERY: u64 = 1 << 20;
+
+/// The result of writing a snapshot.
+#[derive(Debug)]
+pub enum Kept {
+    /// The snapshot is durable, under its name.
+    Durable,
+    /// There is no room for the snapshot, or some of its chunks are missing. Nothing of it is left.
+    GivenUp(String),
+}
+
+/// The snapshots of a data directory.
+#[derive(Debug)]
+pub struct SnapshotFiles {
+    cluster: ClusterId,
+    folder: PathBuf,
+    unfinished: PathBuf,
+    files: Files,
+    shared: Arc<DiskState>,
+    writing: Option<UnfinishedSnapshot>,
+    /// Why the last snapshot was given up.
+    given_up: Option<String>,
+    /// The snapshots that this process has written, or read to their end.
+    whole: BTreeMap<SnapshotId, Contents>,
+    damaged: BTreeSet<SnapshotId>,
+    /// Segments that the superblock does not name any more.
+    let_go: Vec<PathBuf>,
+    /// Keeps the directory locked while snapshots are written.
+    _lock: Arc<DirectoryLock>,
+}
+
+/// A snapshot that is being written.
+#[derive(Debug)]
+struct UnfinishedSnapshot {
+    path: PathBuf,
+    file: File,
+    encoder: Encoder,
+    at: u64,
+    synced: u64,
+}
+
+impl SnapshotFiles {
+    /// Opens the snapshots in `dir`. It creates the folders if needed, and removes unfinished
+    /// snapshots.
+    pub(crate) fn open(
+        dir: &Path,
+        cluster: ClusterId,
+        files: Files,
+        shared: Arc<DiskState>,
+        lock: Arc<DirectoryLock>,
+    ) -> Result<Self, DiskError> {
+        let keeper = Self::of(dir, cluster, files, shared, lock);
+        keeper.make_folders()?;
+        for path in files::list(&keeper.unfinished)? {
+            keeper.files.remove(&path)?;
+        }
+        // A killed process may have left a name that is only in the cache. It is treated as
+        // durable, so the folder is synced first.
+        keeper.files.sync_folder(&keeper.folder)?;
+        Ok(keeper)
+    }
+
+    /// The snapshots in `dir`, as they are.
+    pub(crate) fn of(
+        dir: &Path,
+        cluster: ClusterId,
+        files: Files,
+        shared: Arc<DiskState>,
+        lock: Arc<DirectoryLock>,
+    ) -> Self {
+        Self {
+            cluster,
+            folder: dir.join(FOLDER),
+            unfinished: dir.join(UNFINISHED),
+            files,
+            shared,
+            writing: None,
+            given_up: None,
+            whole: BTreeMap::new(),
+            damaged: BTreeSet::new(),
+            let_go: Vec::new(),
+            _lock: lock,
+        }
+    }
+
+    fn make_folders(&self) -> Result<(), DiskError> {
+        for folder in [&self.folder, &self.unfinished] {
+            create_private_folder(folder).map_err(DiskError::io("made", folder))?;
+        }
+        let dir = self.folder.parent();
+        dir.map_or(Ok(()), |dir| self.files.sync_folder(dir))
+    }
+
+    /// Adds a chunk to the snapshot that is being written. The chunk with index 0 begins a new
+    /// snapshot and drops an unfinished one. [`SnapshotFiles::done`] reports if there was no room.
+    ///
+    /// # Errors
+    ///
+    /// The disk failed.
+    pub fn chunk(&mut self, slot: Slot, index: u32, bytes: &[u8]) -> Result<(), DiskError> {
+        self.shared.check()?;
+        self.shared.keeps(Some(Instant::now()));
+        if index == 0 {
+            self.abandon(None)?;
+        }
+        let writing = match self.writing.take() {
+            Some(writing) => Ok(writing),
+            None if index == 0 => self.begin(slot),
+            // The snapshot was given up, so its other chunks are ignored.
+            None => return Ok(()),
+        };
+        match writing.and_then(|writing| self.add(writing, slot, index, bytes)) {
+            Err(error) if error.is_full() => self.no_room(slot, &error)?,
+            written => self.writing = Some(self.shared.or_fail(written)?),
+        }
+        Ok(())
+    }
+
+    /// Gives up the snapshot that is being written, since there is no room for it. Removes all
+    /// snapshots but the newest, so that the next attempt finds their space. Only peers that are
+    /// loading one still need them.
+    fn no_room(&mut self, slot: Slot, error: &DiskError) -> Result<(), DiskError> {
+        self.abandon(Some((slot, error.to_string())))?;
+        let newest = self.named()?.first().copied();
+        if newest.is_none_or(|newest| self.damaged.contains(&newest)) {
+            return Ok(());
+        }
+        let pruned = self.prune(1, &[]);
+        self.shared.or_fail(pruned)
+    }
+
+    /// Gives up the snapshot that is being written.
+    ///
+    /// # Errors
+    ///
+    /// The disk failed.
+    pub fn give_up(&mut self) -> Result<(), DiskError> {
+        self.shared.check()?;
+        self.shared.keeps(None);
+        self.abandon(None)
+    }
+
+    /// Finishes the snapshot that is being written: makes it durable and gives it its name. Then
+    /// removes all snapshots but the two newest and those in `keep`.
+    ///
+    /// # Errors
+    ///
+    /// The disk failed.
+    pub fn done(
+        &mut self,
+        id: SnapshotId,
+        chunks: u32,
+        keep: &[SnapshotId],
+    ) -> Result<Kept, DiskError> {
+        self.shared.check()?;
+        self.shared.keeps(None);
+        let Some(writing) = self.writing.take() else {
+            let why = self.given_up.take();
+            let why = why.unwrap_or_else(|| format!("snapshot {id} was never started"));
+            return Ok(Kept::GivenUp(why));
+        };
+        let (slot, found) = (writing.encoder.slot(), writing.encoder.next_chunk());
+        if (slot, found) != (id.slot, chunks) {
+            let why =
+                format!("snapshot {id} has {chunks} chunks, but {found} of slot {slot} arrived");
+            self.abandon(Some((slot, why.clone())))?;
+            return Ok(Kept::GivenUp(why));
+        }
+        let contents = match self.finish(writing, id) {
+            Err(error) if error.is_full() => {
+                self.no_room(slot, &error)?;
+                return Ok(Kept::GivenUp(error.to_string()));
+            }
+            finished => self.shared.or_fail(finished)?,
+        };
+        self.damaged.remove(&id);
+        self.whole.insert(id, contents);
+        self.shared.snapshot_is_durable(id.slot);
+        let pruned = self.prune(KEPT, keep);
+        self.shared.or_fail(pruned).map(|()| Kept::Durable)
+    }
+
+    /// Makes a snapshot of `state` the only one, in a directory that is being created. Snapshots that
+    /// an interrupted restore left are removed in any case.
+    pub(crate) fn begin_with(&mut self, state: Option<&mut Machine>) -> Result<(), DiskError> {
+        self.prune(0, &[])?;
+        let Some(state) = state else {
+            return Ok(());
+        };
+        let slot = state.applied();
+        let (id, chunks) = state.write_snapshot(|index, bytes| self.chunk(slot, index, bytes))?;
+        match self.done(id, chunks, &[])? {
+            Kept::Durable => Ok(()),
+            Kept::GivenUp(why) => Err(DiskError::SnapshotRefused(self.path(id), why)),
+        }
+    }
+
+    /// Reads a chunk of a snapshot. `None` if there is no such snapshot or chunk.
+    ///
+    /// # Errors
+    ///
+    /// The file can't be read, or is damaged. The disk stays usable.
+    pub fn load(&mut self, id: SnapshotId, index: u32) -> Result<Option<Bytes>, DiskError> {
+        self.shared.check()?;
+        let path = self.path(id);
+        if !self.whole.contains_key(&id) {
+            if self.damaged.contains(&id) || !path.exists() {
+                return Ok(None);
+            }
+            self.read(id, &mut |_| Ok(()))?;
+        }
+        let contents = &self.whole[&id];
+        let Some(place) = contents.place(index) else {
+            return Ok(None);
+        };
+        let io = || DiskError::io("read", &path);
+        let mut bytes = vec![0; place.bytes];
+        let file = File::open(&path).map_err(io())?;
+        file.read_exact_at(&mut bytes, place.offset).map_err(io())?;
+        let payload = match contents.payload(index, &bytes) {
+            Ok(payload) => payload.len(),
+            Err(damage) => {
+                self.whole.remove(&id);
+                self.damaged.insert(id);
+                return Err(DiskError::SnapshotDamaged(path, damage));
+            }
+        };
+        let head = bytes.len() - payload;
+        Ok(Some(Bytes::from(bytes).slice(head..)))
+    }
+
+    /// Runs a truncation that [`crate::Disk::begin_truncate`] prepared: it changes the superblock.
+    /// [`SnapshotFiles::tidy`] removes the segments later, so that the superblock is free earlier.
+    ///
+    /// # Errors
+    ///
+    /// The disk failed.
+    pub fn truncate(&mut self, truncation: &mut Truncation) -> Result<(), DiskError> {
+        self.shared.check()?;
+        self.let_go.extend(self.shared.or_fail(truncation.run())?);
+        Ok(())
+    }
+
+    /// Removes the segments that truncations released. Segments that are left over are removed at
+    /// the next start.
+    ///
+    /// # Errors
+    ///
+    /// The disk failed.
+    pub fn tidy(&mut self) -> Result<(), DiskError> {
+        self.shared.check()?;
+        let let_go = std::mem::take(&mut self.let_go);
+        for segment in &let_go {
+            self.shared.or_fail(self.files.remove(segment))?;
+        }
+        match let_go.last().and_then(|segment| segment.parent()) {
+            Some(folder) => self.shared.or_fail(self.files.sync_folder(folder)),
+            None => Ok(()),
+        }
+    }
+
+    /// The number of chunks that the end of a snapshot's file states.
+    pub(crate) fn chunks_at_end(&self, id: SnapshotId) -> Result<u32, DiskError> {
+        let path = self.path(id);
+        let io = || DiskError::io("read", &path);
+        let file = File::open(&path).map_err(io())?;
+        let len = file.metadata().map_err(io())?.len();
+        let mut end = [0; END_BYTES];
+        let at = len.saturating_sub(u64::try_from(END_BYTES).unwrap_or(u64::MAX));
+        file.read_exact_at(&mut end, at).map_err(io())?;
+        let chunks = chunks_at_end(self.cluster, id, &end, len);
+        chunks.map_err(|damage| DiskError::SnapshotDamaged(path, damage))
+    }
+
+    /// The snapshots in `snap/`, the newest first. Files with other names are ignored.
+    pub(crate) fn named(&self) -> Result<Vec<SnapshotId>, DiskError> {
+        let paths = files::list(&self.folder)?;
+        let names = paths.iter().filter_map(|path| path.file_name()?.to_str());
+        let mut found: Vec<_> = names.filter_map(id_of).collect();
+        found.sort();
+        found.reverse();
+        Ok(found)
+    }
+
+    /// Reads a snapshot to its end, from the disk and not from the page cache, and passes each
+    /// chunk to `take`. Returns the number of chunks.
+    pub(crate) fn read(
+        &mut self,
+        id: SnapshotId,
+        take: &mut dyn FnMut(&[u8]) -> Result<(), String>,
+    ) -> Result<u32, DiskError> {
+        let contents = self.read_file(id, take).inspect_err(|_| {
+            self.damaged.insert(id);
+        })?;
+        let chunks = contents.chunks();
+        self.whole.insert(id, contents);
+        self.shared.snapshot_is_durable(id.slot);
+        Ok(chunks)
+    }
+
+    /// Whether this process has written the snapshot, or read it to its end.
+    pub(crate) fn is_whole(&self, id: SnapshotId) -> bool {
+        self.whole.contains_key(&id)
+    }
+
+    pub(crate) fn path(&self, id: SnapshotId) -> PathBuf {
+        self.folder.join(name_of(id))
+    }
+
+    /// The file of a durable snapshot in the data directory `dir`.
+    pub fn path_in(dir: &Path, id: SnapshotId) -> PathBuf {
+        dir.join(FOLDER).join(name_of(id))
+    }
+
+    fn begin(&self, slot: Slot) -> Result<UnfinishedSnapshot, DiskError> {
+        // If they were removed, this snapshot may be the only way to save the state.
+        if !(self.folder.exists() && self.unfinished.exists()) {
+            self.make_folders()?;
+        }
+        let path = self.unfinished.join(format!("{slot}.snap"));
+        let file = self.files.create(&path)?;
+        let (encoder, header) = Encoder::begin(self.cluster, slot);
+        let mut writing = UnfinishedSnapshot {
+            path,
+            file,
+            encoder,
+            at: 0,
+            synced: 0,
+        };
+        self.append(&mut writing, &header)?;
+        Ok(writing)
+    }
+
+    fn add(
+        &self,
+        mut writing: UnfinishedSnapshot,
+        slot: Slot,
+        index: u32,
+        bytes: &[u8],
+    ) -> Result<UnfinishedSnapshot, DiskError> {
+        if (slot, index) != (writing.encoder.slot(), writing.encoder.next_chunk()) {
+            // An earlier chunk is missing. The snapshot stays unfinished, and `done` reports the
+            // missing chunks.
+            return Ok(writing);
+        }
+        let head = writing.encoder.chunk(bytes);
+        self.append(&mut writing, &[&head, bytes].concat())?;
+        if writing.at - writing.synced >= SYNC_EVERY {
+            self.files.sync((&writing.file, &writing.path))?;
+            writing.synced = writing.at;
+        }
+        Ok(writing)
+    }
+
+    fn append(&self, writing: &mut UnfinishedSnapshot, bytes: &[u8]) -> Result<(), DiskError> {
+        let place = (&writing.file, &*writing.path);
+        self.files.write(place, writing.at, bytes)?;
+        writing.at += u64::try_from(bytes.len()).unwrap_or(u64::MAX);
+        Ok(())
+    }
+
+    /// Makes the file durable, then renames it, then syncs the folder.
+    fn finish(&self, writing: UnfinishedSnapshot, id: SnapshotId) -> Result<Contents, DiskError> {
+        let place = (&writing.file, &*writing.path);
+        let (end, contents) = writing.encoder.finish(id.hash);
+        self.files.write(place, writing.at, &end)?;
+        self.files.sync(place)?;
+        self.files.rename(&writing.path, &self.path(id))?;
+        self.files.sync_folder(&self.folder)?;
+        Ok(contents)
+    }
+
+    /// Removes the snapshot that is being written.
+    fn abandon(&mut self, why: Option<(Slot, String)>) -> Result<(), DiskError> {
+        let begun = self.writing.take().map(|writing| writing.encoder.slot());
+        let slot = why.as_ref().map(|(slot, _)| *slot).or(begun);
+        self.given_up = why.map(|(_, why)| why);
+        let Some(slot) = slot else {
+            return Ok(());
+        };
+        let path = self.unfinished.join(format!("{slot}.snap"));
+        self.shared.or_fail(self.files.remove(&path))
+    }
+
+    /// Removes all snapshots but the newest `keep` and those in `also`. Damaged ones do not count
+    /// as newest.
+    fn prune(&mut self, keep: usize, also: &[SnapshotId]) -> Result<(), DiskError> {
+        let named = self.named()?;
+        let good = named.iter().filter(|id| !self.damaged.contains(id));
+        let mut kept: Vec<SnapshotId> = good.take(keep).copied().collect();
+        kept.extend(also);
+        let mut removed = false;
+        for id in named {
+            if !kept.contains(&id) {
+                self.files.remove(&self.path(id))?;
+                self.whole.remove(&id);
+                self.damaged.remove(&id);
+                removed = true;
+            }
+        }
+        if removed {
+            self.files.sync_folder(&self.folder)?;
+        }
+        Ok(())
+    }
+
+    fn read_file(
+        &self,
+        id: SnapshotId,
+        take: &mut dyn FnMut(&[u8]) -> Result<(), String>,
+    ) -> Result<Contents, DiskError> {
+        let path = self.path(id);
+        let io = || DiskError::io("read", &path);
+        let file = File::open(&path).map_err(io())?;
+        advise((&file, &path), Advice::DontNeed)?;
+        let len = file.metadata().map_err(io())?.len();
+        let damaged = |damage| DiskError::SnapshotDamaged(path.clone(), damage);
+        let mut reader = SnapshotReader::new(self.cluster, id, len);
+        let (mut at, mut bytes) = (0, Vec::new());
+        while !reader.is_done() {
+            let wanted = reader.wants().map_err(damaged)?;
+            bytes.resize(wanted, 0);
+            file.read_exact_at(&mut bytes, at).map_err(io())?;
+            at += u64::try_from(wanted).unwrap_or(u64::MAX);
+            if let Some(chunk) = reader.take(&bytes).map_err(damaged)? {
+                take(chunk).map_err(|reason| DiskError::SnapshotRefused(path.clone(), reason))?;
+            }
+        }
+        Ok(reader.finish())
+    }
+}
+
+fn name_of(id: SnapshotId) -> String {
+    format!("{id}.snap")
+}
+
+/// Reads the number of a snapshot from the name of its file: the slot, and the hash in sixteen
+/// hexadecimal digits.
+fn id_of(name: &str) -> Option<SnapshotId> {
+    let (slot, hash) = name.strip_suffix(".snap")?.split_once('-')?;
+    let id = SnapshotId {
+        slot: Slot::new(slot.parse().ok()?),
+        hash: u64::from_str_radix(hash, 16).ok()?,
+    };
+    // Only names that this server writes: without sign, leading zeros or capital letters.
+    (name_of(id) == name).then_some(id)
+}

@@ -1,0 +1,252 @@
+//! The next segments of the log, made in advance on a separate thread: two spare ones, and one for
+//! emergencies. The emergency segment is for work that has begun. While it is the only one left and
+//! no other can be made, the disk is low, and new work is refused.
+//!
+//! Free bytes are no substitute: quotas and copy-on-write make `statvfs` a guess. Nor is a file
+//! that could be deleted when room is needed: another program could take that room first.
+//!
+//! While there is no room, no zeros are written in vain. Free space is left to the snapshot that
+//! allows the log to be truncated.
+
+use crate::disk::DiskState;
+use crate::error::DiskError;
+use crate::segments::{Segments, Urgency};
+use std::collections::VecDeque;
+use std::fs::File;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::mpsc::{Receiver, TryRecvError, sync_channel};
+use std::time::{Duration, Instant};
+use std::{io, thread};
+use tenure_core::base::ids::SegmentNo;
+use tenure_core::wal::Sizes;
+
+/// How many segments are kept in advance, including the emergency segment.
+pub(crate) const AHEAD: usize = 3;
+/// How long after a failure the next segment is tried. After repeated failures the time grows up to
+/// the maximum.
+const AGAIN: Duration = Duration::from_secs(1);
+const AGAIN_MAX: Duration = Duration::from_secs(16);
+
+type Made = Result<File, (DiskError, Cost)>;
+
+/// What a failed attempt took from other programs for a while.
+#[derive(Clone, Copy, Debug)]
+enum Cost {
+    Nothing,
+    Zeros,
+}
+
+/// The segments that are made in advance.
+pub(crate) struct Spares {
+    segments: Segments,
+    sizes: Sizes,
+    /// The number of the segment after the ready ones.
+    next: SegmentNo,
+    ready: VecDeque<(SegmentNo, File)>,
+    making: Option<Receiver<Made>>,
+    /// That of the segment which is being made.
+    urgency: Urgency,
+    /// The last failed attempt to make a segment.
+    failed: Option<SpareRetry>,
+    shared: Arc<DiskState>,
+}
+
+struct SpareRetry {
+    error: DiskError,
+    at: Instant,
+    /// How long after `at` the next attempt begins.
+    wait: Duration,
+}
+
+impl Spares {
+    /// Begins with the segments that a start found, in a row. The first one has the number `first`.
+    pub(crate) fn new(
+        segments: Segments,
+        sizes: Sizes,
+        first: SegmentNo,
+        found: Vec<(SegmentNo, File)>,
+        shared: Arc<DiskState>,
+    ) -> Self {
+        let next = found.last().map_or(first, |(number, _)| number.next());
+        let mut spares = Self {
+            segments,
+            sizes,
+            next,
+            ready: found.into(),
+            making: None,
+            urgency: Urgency::default(),
+            failed: None,
+            shared,
+        };
+        spares.top_up();
+        spares
+    }
+
+    /// Takes the result of the segment that is being made, if it is finished.
+    ///
+    /// # Errors
+    ///
+    /// A sync failed. It is not tried again, although there may be segments left.
+    pub(crate) fn check(&mut self) -> Result<(), DiskError> {
+        self.poll();
+        let broken = |failed: &mut SpareRetry| failed.error.is_failed_sync();
+        self.failed
+            .take_if(broken)
+            .map_or(Ok(()), |failed| Err(failed.error))
+    }
+
+    /// Whether at most the emergency segment is left and no other can be made. Tries again from
+    /// time to time.
+    pub(crate) fn are_low(&mut self) -> bool {
+        self.try_again();
+        self.ready.len() < AHEAD - 1 && self.failed.is_some()
+    }
+
+    /// Whether [`Spares::need`] would wait.
+    pub(crate) fn is_next_unfinished(&mut self) -> bool {
+        self.poll();
+        self.ready.is_empty() && self.failed.is_none()
+    }
+
+    /// Waits for the next segment, unless the last attempt to make one failed.
+    pub(crate) fn need(&mut self) -> Result<(), DiskError> {
+        if self.is_next_unfinished() {
+            self.wait();
+        }
+        if !self.ready.is_empty() {
+            return Ok(());
+        }
+        self.try_again();
+        let Some(failed) = &mut self.failed else {
+            panic!("a missing segment was created, or its creation failed");
+        };
+        if failed.error.is_full() {
+            let (path, bytes) = (self.segments.path(self.next), self.sizes.of(self.next));
+            return Err(no_room(path, bytes));
+        }
+        Err(std::mem::replace(&mut failed.error, DiskError::Failed))
+    }
+
+    fn try_again(&mut self) {
+        let due = |failed: &SpareRetry| failed.at.elapsed() >= failed.wait;
+        let is_due = self.making.is_none() && self.failed.as_ref().is_some_and(due);
+        if is_due && !self.shared.is_keeping() {
+            self.begin();
+        }
+    }
+
+    /// Takes the next segment, and begins to make another.
+    pub(crate) fn take(&mut self) -> Result<(SegmentNo, File), DiskError> {
+        self.need()?;
+        let Some(taken) = self.ready.pop_front() else {
+            panic!("`need` has provided a segment");
+        };
+        self.top_up();
+        self.hurry_if_few();
+        Ok(taken)
+    }
+
+    /// Waits for the segment that is being made.
+    pub(crate) fn wait(&mut self) {
+        if let Some(making) = self.making.take() {
+            self.urgency.raise();
+            let made = making.recv().unwrap_or_else(|_| Err(gone()));
+            self.made(made);
+        }
+    }
+
+    /// Takes the result of the segment that is being made, without waiting.
+    fn poll(&mut self) {
+        if let Some(making) = &self.making {
+            match making.try_recv() {
+                Ok(made) => self.made(made),
+                Err(TryRecvError::Empty) => return,
+                Err(TryRecvError::Disconnected) => self.made(Err(gone())),
+            }
+            self.top_up();
+        }
+    }
+
+    fn made(&mut self, made: Made) {
+        self.making = None;
+        match made {
+            Ok(file) => {
+                self.ready.push_back((self.next, file));
+                self.next = self.next.next();
+                self.failed = None;
+            }
+            Err((error, cost)) => self.failed = Some(self.failure(error, cost)),
+        }
+    }
+
+    /// If zeros were written in vain, they took space from other programs. So the pause grows.
+    fn failure(&self, error: DiskError, cost: Cost) -> SpareRetry {
+        let before = self.failed.as_ref().map_or(AGAIN, |failed| failed.wait);
+        let wait = match cost {
+            Cost::Nothing => AGAIN,
+            Cost::Zeros => (before * 2).min(AGAIN_MAX),
+        };
+        let at = Instant::now();
+        SpareRetry { error, at, wait }
+    }
+
+    fn top_up(&mut self) {
+        if self.ready.len() < AHEAD && self.making.is_none() && self.failed.is_none() {
+            self.begin();
+        }
+    }
+
+    /// The segment that is being made is urgent if at most the emergency segment is ready.
+    fn hurry_if_few(&self) {
+        if self.ready.len() < AHEAD - 1 {
+            self.urgency.raise();
+        }
+    }
+
+    /// Begins to make the next segment. An earlier failure is reported until one succeeds.
+    fn begin(&mut self) {
+        assert!(self.making.is_none(), "one segment is created at a time");
+        let (tell, made) = sync_channel(1);
+        let (segments, number, bytes) =
+            (self.segments.clone(), self.next, self.sizes.of(self.next));
+        self.urgency = Urgency::default();
+        self.hurry_if_few();
+        let urgency = self.urgency.clone();
+        // The receiver is gone when the server stops.
+        let work = move || drop(tell.send(make(&segments, number, bytes, &urgency)));
+        let path = self.segments.path(self.next);
+        match thread::Builder::new()
+            .name("log-spare".to_owned())
+            .spawn(work)
+        {
+            Ok(_detached) => self.making = Some(made),
+            Err(error) => {
+                let error = DiskError::io("started for", &path)(error);
+                self.made(Err((error, Cost::Nothing)));
+            }
+        }
+    }
+}
+
+fn make(segments: &Segments, number: SegmentNo, bytes: u64, urgency: &Urgency) -> Made {
+    if !segments.may_hold(bytes) {
+        return Err((no_room(segments.path(number), bytes), Cost::Nothing));
+    }
+    let made = segments.make(number, bytes, urgency);
+    made.map_err(|error| (error, Cost::Zeros))
+}
+
+fn gone() -> (DiskError, Cost) {
+    let error = io::Error::other("the thread that creates segments has ended");
+    let error = DiskError::io("made", std::path::Path::new("the next segment"))(error);
+    (error, Cost::Nothing)
+}
+
+fn no_room(path: PathBuf, bytes: u64) -> DiskError {
+    let error = io::ErrorKind::StorageFull.into();
+    DiskError::Full { path, bytes, error }
+}
+
+#[cfg(test)]
+mod tests;

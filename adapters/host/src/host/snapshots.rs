@@ -1,0 +1,112 @@
+//! Snapshots, truncation and disk space, in the host's loop.
+
+use super::{Host, HostError, Steps, disk};
+use crate::log::{Kept, Log};
+use crate::peers::Peers;
+use crate::snapshot_thread::{JobResult, SnapshotJob};
+use bytes::Bytes;
+use tenure_core::base::ids::{Slot, SnapshotId};
+use tenure_core::node::input::{Input, Space};
+use tenure_core::node::output::Received;
+
+impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
+    /// Passes a chunk to the snapshot thread. If the thread can't take it, the chunk is dropped,
+    /// and the end of the snapshot reports the failure.
+    pub(super) fn store_chunk(
+        &mut self,
+        (slot, index): (Slot, u32),
+        bytes: Bytes,
+        received: Option<Received>,
+    ) {
+        let chunk = SnapshotJob::Chunk(slot, index, bytes, received.map(Box::new));
+        if !self.snapshots.begin(chunk) {
+            self.inputs.push(Input::ChunkStored { slot, index });
+        }
+    }
+
+    pub(super) fn end_snapshot(&mut self, id: SnapshotId, chunks: u32, keep: Vec<SnapshotId>) {
+        if !self.snapshots.begin(SnapshotJob::Done(id, chunks, keep)) {
+            self.inputs.push(Input::SnapshotFailed { id });
+        }
+    }
+
+    pub(super) fn load_chunk(&mut self, id: SnapshotId, index: u32) {
+        if !self.snapshots.begin(SnapshotJob::Load(id, index)) {
+            let bytes = None;
+            self.inputs.push(Input::ChunkLoaded { id, index, bytes });
+        }
+    }
+
+    /// Takes the finished jobs of the snapshot thread.
+    pub(super) fn take_snapshots(&mut self) -> Result<(), HostError> {
+        while let Some(event) = self.event.take().or_else(|| self.snapshots.take_event()) {
+            match event {
+                JobResult::Stored(slot, index) => {
+                    self.inputs.push(Input::ChunkStored { slot, index });
+                }
+                JobResult::Kept(id, Kept::Durable) => {
+                    tracing::info!(%id, "a snapshot was stored");
+                    self.inputs.push(Input::SnapshotDurable { id });
+                }
+                JobResult::Kept(id, Kept::Restored(machine)) => {
+                    tracing::info!(%id, "a snapshot from another server was stored");
+                    self.inputs.push(Input::SnapshotRestored { id, machine });
+                }
+                JobResult::Kept(id, Kept::Bad(why)) => {
+                    tracing::warn!(%id, %why, "another server sent a snapshot that does not match its id");
+                    self.inputs.push(Input::SnapshotBad { id });
+                }
+                JobResult::Kept(id, Kept::GivenUp(why)) => {
+                    tracing::warn!(%id, %why, "a snapshot could not be stored: trying again");
+                    self.inputs.push(Input::SnapshotFailed { id });
+                }
+                JobResult::Loaded(id, index, loaded) => {
+                    let bytes = loaded.unwrap_or_else(|error| {
+                        tracing::error!(%id, index, %error, "a snapshot can't be read, and is not sent to other servers; if it is \
+                             the newest, another one is made");
+                        None
+                    });
+                    self.inputs.push(Input::ChunkLoaded { id, index, bytes });
+                }
+                JobResult::Truncated(truncation) => {
+                    self.log.end_truncate(truncation);
+                    self.truncating = false;
+                    self.snapshots.begin(SnapshotJob::Tidy);
+                }
+                JobResult::Done => {}
+                JobResult::Failed(doing, error) => return Err(disk(doing)(error)),
+            }
+            self.change_superblock()?;
+        }
+        Ok(())
+    }
+
+    /// Checks the space on the disk, and reports changes to the node. Records that waited for room
+    /// are tried first.
+    pub(super) fn take_space(&mut self) -> Result<(), HostError> {
+        let mut space = self.log.space().map_err(disk("extended"))?;
+        if self.waits_for_room {
+            self.sync_appended()?;
+        }
+        if self.waits_for_room {
+            space = Space::Full;
+        }
+        if space == self.space {
+            return Ok(());
+        }
+        self.space = space;
+        self.metrics.room(space);
+        match space {
+            Space::Enough => tracing::info!("the disk has free space again"),
+            Space::Low => tracing::error!(
+                "the disk is full: this server refuses new locks and sessions, and finishes the rest while the \
+                 emergency segment lasts; free space"
+            ),
+            Space::Full => tracing::error!(
+                "the emergency segment is full too: this server accepts no changes and no clients; free space"
+            ),
+        }
+        self.inputs.push(Input::Space { space });
+        Ok(())
+    }
+}

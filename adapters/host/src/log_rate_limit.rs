@@ -1,0 +1,73 @@
+//! Limits how often a line of the log is written.
+
+use std::sync::Mutex;
+use tenure_core::base::time::HostTime;
+use tenure_rt::lock;
+
+/// Lines that are written in one second.
+const TOLD_A_SECOND: u32 = 10;
+
+/// Lets ten lines a second through, and counts the others.
+#[derive(Debug, Default)]
+pub struct Seldom(Mutex<LogRateWindow>);
+
+#[derive(Debug, Default)]
+struct LogRateWindow {
+    number: u64,
+    told: u32,
+    untold: u64,
+}
+
+impl Seldom {
+    /// How many were left out since the last line; none if this one is to be, too.
+    pub fn tell(&self, now: HostTime) -> Option<u64> {
+        let mut second = lock(&self.0);
+        let number = number_of(now);
+        if second.number != number {
+            (second.number, second.told) = (number, 0);
+        }
+        if second.told == TOLD_A_SECOND {
+            second.untold += 1;
+            return None;
+        }
+        second.told += 1;
+        Some(std::mem::take(&mut second.untold))
+    }
+
+    /// How many were left out, once their second is over: for a log in which no other line may follow.
+    pub fn rest(&self, now: HostTime) -> u64 {
+        let mut second = lock(&self.0);
+        match second.number == number_of(now) {
+            true => 0,
+            false => std::mem::take(&mut second.untold),
+        }
+    }
+}
+
+const fn number_of(now: HostTime) -> u64 {
+    now.as_nanos() / 1_000_000_000
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Seldom, TOLD_A_SECOND};
+    use tenure_core::base::time::HostTime;
+
+    #[test]
+    fn of_many_lines_a_second_some_are_told_and_the_others_are_counted() {
+        let lines = Seldom::default();
+        let at = |millis: u64| HostTime::from_nanos(millis * 1_000_000);
+        let told = |from: u64| {
+            (0..50)
+                .filter(|more| lines.tell(at(from + more)).is_some())
+                .count()
+        };
+        assert_eq!(told(7_000), usize::try_from(TOLD_A_SECOND).unwrap());
+        assert_eq!(lines.tell(at(8_000)), Some(40));
+        assert_eq!(lines.tell(at(8_001)), Some(0));
+        told(9_000);
+        assert_eq!(lines.rest(at(9_999)), 0, "there may be more of them");
+        assert_eq!(lines.rest(at(10_000)), 40);
+        assert_eq!(lines.rest(at(10_001)), 0);
+    }
+}

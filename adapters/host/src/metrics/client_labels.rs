@@ -1,0 +1,101 @@
+//! Metrics whose labels clients choose: those of contended locks and of work queues.
+//!
+//! The leader collects them every few seconds while the metrics are scraped. So a scrape never
+//! waits for the node, and a server that is not scraped does no work for them.
+
+use super::contention::{self, ContentionGauge};
+use super::shown_fresh;
+use super::work_queues::{self, QueueGauges};
+use prometheus::Registry;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use tenure_core::base::ids::ZoneId;
+use tenure_core::base::time::HostTime;
+use tenure_core::machine::Contended;
+use tenure_core::node::View;
+use tenure_core::query::QueueView;
+use tenure_rt::{clock, lock};
+
+/// How often the leader collects them.
+const PAUSE: Duration = Duration::from_secs(5);
+/// How long the leader goes on after a scrape.
+const SCRAPED: Duration = Duration::from_secs(150);
+
+#[derive(Debug, Default)]
+pub(crate) struct Sampled {
+    /// When the metrics were last scraped: nanoseconds of the clock, or zero.
+    scraped: AtomicU64,
+    /// The latest sample, and when it was collected.
+    seen: Mutex<Option<(HostTime, Arc<Sample>)>>,
+}
+
+/// The locks and queues that are shown, each with the name of its zone.
+#[derive(Debug, Default)]
+struct Sample {
+    locks: Vec<(String, Contended)>,
+    queues: Vec<(String, QueueView)>,
+}
+
+impl Sampled {
+    pub(super) fn new(registry: &Registry) -> Arc<Self> {
+        let (locks, queues) = (ContentionGauge::new(), QueueGauges::new());
+        let metrics = queues.collectors().chain([locks.collector()]).collect();
+        let sampled = Arc::<Self>::default();
+        let source = Arc::clone(&sampled);
+        shown_fresh(registry, metrics, move || {
+            let sample = source.scrape();
+            locks.show(&sample.locks);
+            queues.show(&sample.queues);
+        });
+        sampled
+    }
+
+    /// Collects a sample if that is due.
+    pub(crate) fn see(&self, view: &View<'_>, now: HostTime) {
+        if view.role != "leader" {
+            // Another server reports them as leader.
+            *lock(&self.seen) = None;
+            return;
+        }
+        let scraped = self.scraped.load(Ordering::Relaxed);
+        if scraped == 0 {
+            return;
+        }
+        if now > HostTime::from_nanos(scraped).plus(SCRAPED) {
+            // The sample could be outdated at the next scrape.
+            self.scraped.store(0, Ordering::Relaxed);
+            *lock(&self.seen) = None;
+            return;
+        }
+        let collected = lock(&self.seen).as_ref().map(|(at, _)| *at);
+        if collected.is_none_or(|at| now >= at.plus(PAUSE)) {
+            let sample = Arc::new(Sample::of(view));
+            *lock(&self.seen) = Some((now, sample));
+        }
+    }
+
+    /// The latest sample, for a scrape.
+    fn scrape(&self) -> Arc<Sample> {
+        let now = clock::now().as_nanos().max(1);
+        self.scraped.store(now, Ordering::Relaxed);
+        let seen = lock(&self.seen).clone();
+        seen.map(|(_, sample)| sample).unwrap_or_default()
+    }
+}
+
+impl Sample {
+    fn of(view: &View<'_>) -> Self {
+        let name = |zone: ZoneId| {
+            let zone = view.machine.shared().zones().get(&zone);
+            zone.map_or_else(String::new, |it| it.name.clone())
+        };
+        let locks = view.machine.most_contended(contention::SHOWN).into_iter();
+        let queues = view.machine.largest_queues(work_queues::SHOWN, view.time);
+        let queues = queues.into_iter();
+        Self {
+            locks: locks.map(|lock| (name(lock.zone), lock)).collect(),
+            queues: queues.map(|(zone, queue)| (name(zone), queue)).collect(),
+        }
+    }
+}

@@ -1,0 +1,199 @@
+//! The thread for snapshots and truncations, which must not delay the host's loop.
+//!
+//! This thread also restores the snapshot of a peer, before its file gets its name. A named file
+//! that can't be restored would prevent the next start of the server.
+
+use crate::log::{Keeper, Kept};
+use bytes::Bytes;
+use std::collections::VecDeque;
+use std::io;
+use std::mem::{Discriminant, discriminant};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{SyncSender, sync_channel};
+use std::thread::{self, JoinHandle};
+use tenure_core::base::ids::{Slot, SnapshotId};
+use tenure_core::base::limits::{MEMBERS_MAX, SNAPSHOT_CHUNKS_OPEN};
+use tenure_core::node::output::{Received, Retired};
+use tenure_rt::sync::mpsc::{self, error::TryRecvError};
+
+/// How many chunks for peers can wait. A peer that asks for one more gets none, and asks again.
+const LOADS_MAX: usize = 8 * MEMBERS_MAX;
+/// The capacity of the thread's queue: chunks, the end of their snapshot or its abandonment, a
+/// truncation and its cleanup, a machine to drop, and loads.
+const JOBS_MAX: usize = SNAPSHOT_CHUNKS_OPEN + 5 + LOADS_MAX;
+
+/// A job for the thread.
+pub(crate) enum SnapshotJob<T> {
+    Chunk(Slot, u32, Bytes, Option<Box<Received>>),
+    Done(SnapshotId, u32, Vec<SnapshotId>),
+    GiveUp,
+    Load(SnapshotId, u32),
+    Truncate(T),
+    Tidy,
+    Retire(Retired),
+}
+
+/// The result of a job.
+pub(crate) enum JobResult<T> {
+    Stored(Slot, u32),
+    Kept(SnapshotId, Kept),
+    Loaded(SnapshotId, u32, io::Result<Option<Bytes>>),
+    Truncated(T),
+    /// A job without a result has ended.
+    Done,
+    Failed(&'static str, io::Error),
+}
+
+/// The handle of the thread.
+pub(crate) struct SnapshotThread<T> {
+    jobs: Option<SyncSender<SnapshotJob<T>>>,
+    events: mpsc::Receiver<JobResult<T>>,
+    /// The kinds of the jobs under way. The thread ends them in this order.
+    open: VecDeque<Discriminant<SnapshotJob<T>>>,
+    stopping: Arc<AtomicBool>,
+    thread: Option<JoinHandle<()>>,
+}
+
+impl<T> SnapshotJob<T> {
+    /// How many jobs of this kind may be under way. Each kind has its own limit, so that none of them
+    /// fills the queue.
+    const fn limit(&self) -> usize {
+        match self {
+            Self::Chunk(..) => SNAPSHOT_CHUNKS_OPEN,
+            Self::Load(..) => LOADS_MAX,
+            Self::Done(..) | Self::GiveUp | Self::Truncate(_) | Self::Tidy | Self::Retire(_) => 1,
+        }
+    }
+}
+
+impl<T: Send + 'static> SnapshotThread<T> {
+    /// Begins without a thread.
+    pub(crate) fn none() -> Self {
+        Self {
+            jobs: None,
+            events: mpsc::channel(JOBS_MAX).1,
+            open: VecDeque::with_capacity(JOBS_MAX),
+            stopping: Arc::default(),
+            thread: None,
+        }
+    }
+
+    /// Starts the thread, if the log keeps snapshots.
+    pub(crate) fn start(&mut self, keeper: Option<Box<dyn Keeper<T>>>) -> io::Result<()> {
+        let Some(mut keeper) = keeper else {
+            return Ok(());
+        };
+        let (hand, jobs) = sync_channel(JOBS_MAX);
+        let (tell, events) = mpsc::channel(JOBS_MAX);
+        let stop = Arc::clone(&self.stopping);
+        let work = move || {
+            for job in jobs {
+                let event = run(&mut *keeper, job);
+                let failed = matches!(event, JobResult::Failed(..));
+                // The receiver is gone when the server stops.
+                if tell.blocking_send(event).is_err() || failed || stop.load(Ordering::Relaxed) {
+                    return;
+                }
+            }
+        };
+        let thread = thread::Builder::new().name("snapshots".to_owned());
+        self.thread = Some(thread.spawn(work)?);
+        self.jobs = Some(hand);
+        self.events = events;
+        Ok(())
+    }
+
+    /// Whether no job is under way, so that the next one begins at once.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.open.is_empty()
+    }
+
+    /// Passes a job to the thread. Returns false if there is no thread, or if too many jobs of this
+    /// kind are under way.
+    pub(crate) fn begin(&mut self, job: SnapshotJob<T>) -> bool {
+        let Some(jobs) = &self.jobs else {
+            return false;
+        };
+        let kind = discriminant(&job);
+        if self.open.iter().filter(|open| **open == kind).count() >= job.limit() {
+            return false;
+        }
+        self.open.push_back(kind);
+        // The queue has room for all jobs that may be under way, so this fails only if the thread
+        // is gone.
+        jobs.try_send(job).is_ok()
+    }
+
+    /// The result of a finished job, if there is one.
+    pub(crate) fn take_event(&mut self) -> Option<JobResult<T>> {
+        match self.events.try_recv() {
+            Ok(event) => Some(self.note(event)),
+            Err(TryRecvError::Empty) => None,
+            Err(TryRecvError::Disconnected) => self.jobs.is_some().then(gone),
+        }
+    }
+
+    /// Waits for the result of a job. Without a thread it never returns.
+    pub(crate) async fn ended(&mut self) -> JobResult<T> {
+        match self.events.recv().await {
+            Some(event) => self.note(event),
+            None if self.jobs.is_some() => gone(),
+            None => std::future::pending().await,
+        }
+    }
+
+    fn note(&mut self, event: JobResult<T>) -> JobResult<T> {
+        self.open.pop_front();
+        event
+    }
+}
+
+fn gone<T>() -> JobResult<T> {
+    let error = io::Error::other("the snapshot thread has ended");
+    JobResult::Failed("kept", error)
+}
+
+impl<T> Drop for SnapshotThread<T> {
+    fn drop(&mut self) {
+        // Waits for the job under way. The data directory is free only afterwards.
+        self.stopping.store(true, Ordering::Relaxed);
+        self.jobs = None;
+        self.events.close();
+        if let Some(thread) = self.thread.take()
+            && thread.join().is_err()
+        {
+            tracing::error!("the snapshot thread panicked");
+        }
+    }
+}
+
+fn run<T>(keeper: &mut dyn Keeper<T>, job: SnapshotJob<T>) -> JobResult<T> {
+    let (doing, event) = match job {
+        SnapshotJob::Chunk(slot, index, bytes, received) => {
+            if let Some(received) = received {
+                keeper.receive(*received);
+            }
+            let written = keeper.chunk(slot, index, &bytes);
+            ("written", written.map(|()| JobResult::Stored(slot, index)))
+        }
+        SnapshotJob::Done(id, chunks, keep) => {
+            let kept = keeper.done(id, chunks, &keep);
+            ("made durable", kept.map(|kept| JobResult::Kept(id, kept)))
+        }
+        SnapshotJob::GiveUp => ("given up", keeper.give_up().map(|()| JobResult::Done)),
+        SnapshotJob::Load(id, index) => {
+            return JobResult::Loaded(id, index, keeper.load(id, index));
+        }
+        SnapshotJob::Truncate(mut truncation) => {
+            let done = keeper.truncate(&mut truncation);
+            ("truncated", done.map(|()| JobResult::Truncated(truncation)))
+        }
+        SnapshotJob::Tidy => ("truncated", keeper.tidy().map(|()| JobResult::Done)),
+        SnapshotJob::Retire(machine) => {
+            drop(machine);
+            return JobResult::Done;
+        }
+    };
+    event.unwrap_or_else(|error| JobResult::Failed(doing, error))
+}

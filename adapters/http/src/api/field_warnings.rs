@@ -1,0 +1,53 @@
+//! Warnings about fields that a client may have meant differently. Every JSON answer can have them,
+//! also an error: a `wait` of 30 ms instead of 30 s ends with one.
+
+use crate::request::fields::Members;
+use crate::response::problem::{Answered, Problem};
+use crate::transport::body::{Body, Response};
+use http_body_util::BodyExt as _;
+use serde::ser::{SerializeMap as _, Serializer as _};
+
+const MEMBER: &str = "warnings";
+
+/// Adds warnings to the answer, after those that it has.
+pub(crate) async fn add(answered: Answered, warnings: Vec<String>) -> Answered {
+    match answered {
+        _ if warnings.is_empty() => answered,
+        Ok(response) => Ok(add_to_document(response, warnings).await),
+        Err(Problem::Explained(dry_run)) => {
+            let dry_run = add_to_document(*dry_run, warnings).await;
+            Err(Problem::Explained(Box::new(dry_run)))
+        }
+        Err(problem) => Err(problem.with_warnings(warnings)),
+    }
+}
+
+/// A body that comes in parts, or is no JSON object, stays as it is.
+async fn add_to_document(response: Response, warnings: Vec<String>) -> Response {
+    let (head, body) = response.into_parts();
+    let Body::Whole(whole) = body else {
+        return Response::from_parts(head, body);
+    };
+    let Ok(collected) = whole.collect().await;
+    let json = collected.to_bytes();
+    let body = merged(&json, warnings).map_or_else(|_| json.clone().into(), Body::from);
+    Response::from_parts(head, body)
+}
+
+fn merged(json: &[u8], more: Vec<String>) -> serde_json::Result<Vec<u8>> {
+    let Members(members) = serde_json::from_slice(json)?;
+    let (mut merged, mut warnings) = (Vec::new(), Vec::<String>::new());
+    let mut serializer = serde_json::Serializer::new(&mut merged);
+    let mut object = serializer.serialize_map(None)?;
+    for (name, value) in members {
+        match name == MEMBER {
+            true => warnings = serde_json::from_str(value.get())?,
+            false => object.serialize_entry(&name, value)?,
+        }
+    }
+    warnings.extend(more);
+    object.serialize_entry(MEMBER, &warnings)?;
+    object.end()?;
+    merged.extend(json.last().filter(|last| **last == b'\n'));
+    Ok(merged)
+}

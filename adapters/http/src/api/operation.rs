@@ -1,0 +1,324 @@
+//! One operation of the API: its address, its handler and its description. What follows from its
+//! fields and headers is generated.
+
+use crate::api::field_warnings;
+use crate::context::Context;
+use crate::handlers::lock_bodies::TicketBody;
+use crate::request::fields::{BODY_PATIENCE, read_within};
+use crate::request::params::{FieldSpec, IN_HEADER, Params, described};
+use crate::request::path::is_of_zone;
+use crate::response::problem::{Answered, ProblemBody, refuse_if, status_of};
+use crate::transport::body::Body;
+use bytes::Bytes;
+use http::StatusCode;
+use http::header::IF_MATCH;
+use schemars::{JsonSchema, Schema, SchemaGenerator};
+use serde_json::{Map, Value, json};
+use std::collections::BTreeMap;
+use std::pin::Pin;
+use tenure_core::wire::codes::{
+    BAD_PROOF, BAD_VALUE, BUSY, CONFIG_MOVED, CONFIG_UNFIT, Code, DISK_FULL, FORBIDDEN, FORGOTTEN,
+    INVALID, INVALID_COMMAND_BODY, LATE, MISSING, NO_QUORUM, NOT_FOUND, NOT_READY, OUTCOME_UNKNOWN,
+    QUOTA, REQUEST_ID_REUSED, SESSION_BUSY, SESSION_GONE, TOO_LONG, UNAUTHENTICATED, UNKNOWN_FIELD,
+    UNKNOWN_ZONE, UNSUPPORTED_MEDIA_TYPE,
+};
+
+/// The error codes of all operations that change something.
+const OF_CHANGES: &[Code] = &[OUTCOME_UNKNOWN, DISK_FULL, TOO_LONG, UNSUPPORTED_MEDIA_TYPE];
+/// The error codes of all operations.
+const OF_ALL: &[Code] = &[BUSY, NO_QUORUM, NOT_READY, UNAUTHENTICATED, FORBIDDEN];
+
+type Answering = Pin<Box<dyn Future<Output = Answered> + Send>>;
+
+/// The form of an answer.
+#[derive(Clone, Copy)]
+pub(crate) enum ResponseForm {
+    /// JSON with this schema.
+    Json(fn(&mut SchemaGenerator) -> Schema),
+    /// JSON with this schema, or status 202 with a ticket for a claim that waits.
+    JsonOrTicket(fn(&mut SchemaGenerator) -> Schema),
+    /// JSON with this schema, with status 201 if the request created something.
+    JsonOrCreated(fn(&mut SchemaGenerator) -> Schema),
+    /// JSON with this schema, or server-sent events.
+    JsonOrEvents(fn(&mut SchemaGenerator) -> Schema),
+    /// Plain text.
+    Text,
+    /// A file of this type.
+    File(&'static str),
+}
+
+/// A method of an address.
+#[derive(Clone, Copy)]
+pub(crate) struct ApiOperation {
+    pub(crate) method: &'static str,
+    /// The path in the notation of `OpenAPI`.
+    pub(crate) path: &'static str,
+    pub(crate) id: &'static str,
+    /// Whether this is one of the few operations that most clients need.
+    pub(crate) is_basic: bool,
+    pub(crate) summary: &'static str,
+    pub(crate) about: &'static str,
+    /// The headers that it reads, without those that stand for a field.
+    pub(crate) headers: &'static [&'static str],
+    /// The fields that its handler takes.
+    pub(crate) fields: &'static [&'static str],
+    /// The descriptions of these fields.
+    pub(crate) specs: &'static [FieldSpec],
+    pub(crate) body_bytes_max: usize,
+    pub(crate) handler: fn(Context, Bytes) -> Answering,
+    /// The fields and headers that are required.
+    pub(crate) needs: &'static [&'static str],
+    /// The optional fields that its example includes.
+    pub(crate) shows: &'static [&'static str],
+    pub(crate) answer: ResponseForm,
+    /// The error codes that only this operation has.
+    pub(crate) refuses: &'static [Code],
+}
+
+/// Makes the table of operations. Each row has the method, the path and the ID; the handler, whose
+/// type says which fields it takes; the answer; a summary and a description; and then what else the
+/// operation has.
+macro_rules! operations {
+    ($(
+        $method:ident $path:literal $id:ident, $handler:path => $answer:expr,
+        $summary:literal, $about:literal $(, $more:ident: $value:expr)*;
+    )*) => {
+        /// All operations of this API.
+        pub(crate) const OPERATIONS: &[ApiOperation] = &[$(ApiOperation {
+            $($more: $value,)*
+            ..ApiOperation {
+                method: stringify!($method),
+                path: $path,
+                id: stringify!($id),
+                is_basic: false,
+                summary: $summary,
+                about: $about,
+                headers: &[],
+                fields: $crate::api::operation::fields_of($handler).0,
+                specs: $crate::api::operation::fields_of($handler).1,
+                body_bytes_max: $crate::request::fields::BODY_BYTES_MAX,
+                handler: |context, body| Box::pin($crate::api::operation::run(context, body, $handler)),
+                needs: &[],
+                shows: &[],
+                answer: $answer,
+                refuses: &[],
+            }
+        }),*];
+    };
+}
+pub(crate) use operations;
+
+/// The names and the descriptions of the fields that a handler takes.
+pub(crate) const fn fields_of<P: Params, F>(
+    _: fn(Context, Box<P>) -> F,
+) -> (&'static [&'static str], &'static [FieldSpec]) {
+    (P::NAMES, P::SPECS)
+}
+
+/// Reads the fields of a request, and lets its handler answer.
+pub(crate) async fn run<P: Params, F: Future<Output = Answered>>(
+    mut context: Context,
+    body: Bytes,
+    handler: fn(Context, Box<P>) -> F,
+) -> Answered {
+    let fields = context.read_fields(&body)?;
+    drop(body);
+    let warnings = context.warnings();
+    field_warnings::add(handler(context, fields).await, warnings).await
+}
+
+impl ApiOperation {
+    /// Answers a request.
+    pub(crate) async fn answer(&self, context: Context, body: Body) -> Answered {
+        let mut said = Bytes::new();
+        if self.has_fields() {
+            // The client relies on its condition, so one without effect is refused.
+            let has_condition = context.headers().contains_key(IF_MATCH);
+            let is_ignored = has_condition && !self.headers.contains(&"If-Match");
+            refuse_if(is_ignored, "If-Match", "this request supports no condition")?;
+            said = read_within(body, self.body_bytes_max, BODY_PATIENCE).await?;
+        }
+        // The answers to changes are small, and health checks and operators must not wait for room.
+        if self.method != "GET" || !is_of_zone(self.path) {
+            return (self.handler)(context, said).await;
+        }
+        let build = |is_repeated| (self.handler)(context.attempt(is_repeated), said.clone());
+        let limit = &context.state().answer_limit;
+        limit.admit(context.zone(), build).await
+    }
+
+    /// The description of one of its fields, headers or names in the address.
+    fn described(&self, name: &str) -> &'static FieldSpec {
+        let is_field = self.told().any(|field| field == name);
+        let own = self
+            .specs
+            .iter()
+            .find(|spec| is_field && spec.name() == name);
+        own.unwrap_or_else(|| described(name))
+    }
+
+    /// Whether it reads its fields. Health checks and metrics ignore them.
+    fn has_fields(&self) -> bool {
+        self.path.starts_with("/v1/")
+    }
+
+    /// Whether the fields are in the body. They may be in the address as well.
+    pub(crate) fn has_body(&self) -> bool {
+        !["GET", "DELETE"].contains(&self.method)
+    }
+
+    /// The fields that the document lists. The others have a header.
+    pub(crate) fn told(&self) -> impl Iterator<Item = &'static str> {
+        let is_told = |name: &&str| IN_HEADER.iter().all(|(field, _)| field != name);
+        self.fields.iter().copied().filter(is_told)
+    }
+
+    /// The headers that it reads.
+    pub(crate) fn all_headers(&self) -> impl Iterator<Item = &'static str> {
+        let of_fields = IN_HEADER.iter();
+        let of_fields = of_fields.filter(|(field, _)| self.fields.contains(field));
+        let of_fields = of_fields.map(|(_, header)| *header);
+        let of_changes = (self.method != "GET").then_some("Sent-After");
+        of_fields
+            .chain(self.headers.iter().copied())
+            .chain(of_changes)
+    }
+
+    /// The names in the braces of the path.
+    pub(crate) fn places(&self) -> impl Iterator<Item = &'static str> {
+        let parts = self.path.split('{').skip(1);
+        parts.filter_map(|part| part.split('}').next())
+    }
+
+    /// The status codes of its errors, each with the error codes.
+    pub(crate) fn problems(&self) -> BTreeMap<u16, Vec<&'static str>> {
+        let has = |name| self.all_headers().any(|header| header == name);
+        let (is_change, has_fields) = (self.method != "GET", self.has_fields());
+        let is_of_zone = is_of_zone(self.path);
+        let changes_config = has("If-Match") && !is_of_zone;
+        let sets: [(bool, &[Code]); 14] = [
+            (is_of_zone, &[UNKNOWN_ZONE]),
+            (has_fields, &[BAD_VALUE, UNKNOWN_FIELD]),
+            (has_fields && is_change, &[INVALID, INVALID_COMMAND_BODY]),
+            (!self.needs.is_empty(), &[MISSING]),
+            (has("Lock-Token"), &[BAD_PROOF]),
+            (has("Lock-Session"), &[BAD_PROOF, SESSION_GONE, MISSING]),
+            (has("Idempotency-Key"), &[REQUEST_ID_REUSED, QUOTA]),
+            (self.fields.contains(&"seq"), &[FORGOTTEN, SESSION_BUSY]),
+            (is_change, OF_CHANGES),
+            (has("Sent-After"), &[BAD_VALUE, LATE]),
+            (changes_config, &[CONFIG_MOVED, CONFIG_UNFIT]),
+            (true, self.refuses),
+            (is_of_zone, &[NOT_FOUND]),
+            (true, OF_ALL),
+        ];
+        let sets = sets.iter().filter(|(applies, _)| *applies);
+        let mut problems = BTreeMap::<u16, Vec<&str>>::new();
+        for code in sets.flat_map(|(_, set)| *set) {
+            let names = problems.entry(status_of(*code).as_u16()).or_default();
+            if !names.contains(&code.name) {
+                names.push(code.name);
+            }
+        }
+        for status in [
+            StatusCode::URI_TOO_LONG,
+            StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE,
+        ] {
+            problems.insert(status.as_u16(), vec![TOO_LONG.name]);
+        }
+        problems
+    }
+
+    /// The description of this operation in the document.
+    pub(crate) fn document(&self, schemas: &mut SchemaGenerator) -> Value {
+        let mut document = json!({
+            "operationId": self.id,
+            "tags": [if self.is_basic { "basics" } else { "advanced" }],
+            "summary": self.summary,
+            "description": self.about,
+            "parameters": self.parameters(),
+            "responses": self.responses(schemas),
+        });
+        if self.has_body() {
+            document["requestBody"] = self.body();
+        }
+        document
+    }
+
+    fn parameters(&self) -> Vec<Value> {
+        let places = self.places().map(|name| ("path", name));
+        let headers = self.all_headers().map(|name| ("header", name));
+        let is_asked = !self.has_body();
+        let query = self.told().filter(|_| is_asked).map(|name| ("query", name));
+        let all = places.chain(headers).chain(query);
+        let parameter = |(place, name)| {
+            let is_needed = place == "path" || self.needs.contains(&name);
+            let is_shown = is_needed || self.shows.contains(&name);
+            self.described(name).parameter(place, is_needed, is_shown)
+        };
+        all.map(parameter).collect()
+    }
+
+    fn body(&self) -> Value {
+        let field = |name: &str| (name.to_owned(), self.described(name).schema());
+        let fields: Map<String, Value> = self.told().map(field).collect();
+        let needed: Vec<&str> = self.told().filter(|it| self.needs.contains(it)).collect();
+        let mut schema =
+            json!({"type": "object", "properties": fields, "additionalProperties": false});
+        if !needed.is_empty() {
+            schema["required"] = json!(needed);
+        }
+        let body = json!({"schema": schema, "examples": {"example": {"value": self.example()}}});
+        let content = json!({"application/json": body, "application/x-www-form-urlencoded": body});
+        json!({"required": !needed.is_empty(), "content": content})
+    }
+
+    /// The fields of its example, without those in the address and the headers.
+    pub(crate) fn example(&self) -> Map<String, Value> {
+        let is_shown = |name: &&str| self.needs.contains(name) || self.shows.contains(name);
+        let example = |name: &str| (name.to_owned(), self.described(name).example());
+        self.told().filter(is_shown).map(example).collect()
+    }
+
+    fn responses(&self, schemas: &mut SchemaGenerator) -> Map<String, Value> {
+        let document = |schema: Schema| json!({"application/json": {"schema": schema}});
+        let text = json!({"schema": {"type": "string"}});
+        let done = match self.answer {
+            ResponseForm::Json(of)
+            | ResponseForm::JsonOrTicket(of)
+            | ResponseForm::JsonOrCreated(of) => document(of(schemas)),
+            ResponseForm::JsonOrEvents(of) => {
+                let mut either = document(of(schemas));
+                either["text/event-stream"] = text;
+                either
+            }
+            ResponseForm::Text => json!({"text/plain": text}),
+            ResponseForm::File(kind) => json!({kind: {}}),
+        };
+        let mut responses = Map::new();
+        let mut add = |status: &str, about: &str, content: Value| {
+            let response = json!({"description": about, "content": content});
+            responses.insert(status.to_owned(), response);
+        };
+        add("200", "It is so.", done.clone());
+        if let ResponseForm::JsonOrCreated(_) = self.answer {
+            add("201", "It is new.", done);
+        }
+        if let ResponseForm::JsonOrTicket(_) = self.answer {
+            let about = "The claim is waiting.";
+            add("202", about, document(json_of::<TicketBody>(schemas)));
+        }
+        let problem = json_of::<ProblemBody>(schemas);
+        for (status, codes) in self.problems() {
+            let about = format!("`{}`", codes.join("`, `"));
+            let content = json!({"application/problem+json": {"schema": problem}});
+            add(&status.to_string(), &about, content);
+        }
+        responses
+    }
+}
+
+/// The schema of a document, generated from the struct that is serialized.
+pub(crate) fn json_of<T: JsonSchema>(schemas: &mut SchemaGenerator) -> Schema {
+    schemas.subschema_for::<T>()
+}

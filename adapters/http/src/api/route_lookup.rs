@@ -1,0 +1,162 @@
+//! Finds the operation at an address, in a table that is built once from the rows of `routes.rs`.
+
+use crate::api::operation::ApiOperation;
+use crate::api::routes::OPERATIONS;
+use crate::response::problem::Problem;
+use http::Method;
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::LazyLock;
+
+/// The routes of each [`area`]. Those with a verb are first, since the name of a user may contain a
+/// `:`, and only a known verb is one.
+static TABLE: LazyLock<BTreeMap<&[u8], Vec<Route>>> = LazyLock::new(|| {
+    let mut table = BTreeMap::<_, Vec<Route>>::new();
+    for operation in OPERATIONS {
+        let routes = table.entry(area(operation.path)).or_default();
+        match routes.iter_mut().find(|it| it.path == operation.path) {
+            Some(route) => route.operations.push(operation),
+            None => routes.push(Route::new(operation)),
+        }
+    }
+    for routes in table.values_mut() {
+        routes.sort_by_key(|route| route.verb().is_none());
+    }
+    table
+});
+
+/// The operations with the same path.
+struct Route {
+    /// The path in the notation of `OpenAPI`.
+    path: &'static str,
+    before: &'static str,
+    names: Names,
+    after: &'static str,
+    operations: Vec<&'static ApiOperation>,
+}
+
+/// What a path has between its fixed beginning and its fixed end.
+enum Names {
+    None,
+    One,
+    /// The name of a lock, which may consist of several parts.
+    Lock,
+    /// Two names, with this text between them.
+    Two(&'static str),
+}
+
+/// The second part of a path, such as `locks`. It is never a name that a client chooses.
+fn area(path: &str) -> &[u8] {
+    let part = path.as_bytes().split(|byte| *byte == b'/').nth(2);
+    part.unwrap_or_default()
+}
+
+/// The operation with this method and address, and the position of the name in `path`. Of an address
+/// with two names that includes both. None if there is nothing at this address.
+pub(crate) fn find(
+    method: &Method,
+    path: &str,
+) -> Result<Option<(&'static ApiOperation, Range<usize>)>, Problem> {
+    let method = match method {
+        &Method::HEAD => "GET",
+        method => method.as_str(),
+    };
+    let routes = TABLE.get(area(path)).map_or(&[][..], Vec::as_slice);
+    let found = routes.iter().find_map(|it| Some((it, it.name_in(path)?)));
+    let Some((route, name)) = found else {
+        return Ok(None);
+    };
+    match route.operations.iter().find(|it| it.method == method) {
+        Some(operation) => {
+            let start = route.before.len();
+            Ok(Some((operation, start..start + name.len())))
+        }
+        None => {
+            let has_verb = method == "POST" && name.contains(':');
+            let unknown_verb = has_verb.then(|| route.unknown_verb(routes)).flatten();
+            Err(unknown_verb.unwrap_or_else(|| route.method_not_allowed()))
+        }
+    }
+}
+
+impl Route {
+    fn new(operation: &'static ApiOperation) -> Self {
+        let path = operation.path;
+        let parts: Vec<&str> = path.split(['{', '}']).collect();
+        let (before, names, after) = match parts[..] {
+            [before, "lock", after] => (before, Names::Lock, after),
+            [before, _, after] => (before, Names::One, after),
+            [before, _, between, _, after] => (before, Names::Two(between), after),
+            _ => (path, Names::None, ""),
+        };
+        Self {
+            path,
+            before,
+            names,
+            after,
+            operations: vec![operation],
+        }
+    }
+
+    /// The verb after the name, with its colon.
+    fn verb(&self) -> Option<&'static str> {
+        Some(self.after).filter(|after| after.starts_with(':'))
+    }
+
+    /// The name in an address of this route, still escaped. None if the address is another one.
+    fn name_in<'a>(&self, path: &'a str) -> Option<&'a str> {
+        let name = path.strip_suffix(self.after)?.strip_prefix(self.before)?;
+        let is_part = |part: &str| !part.is_empty() && !part.contains('/');
+        let is_name = match self.names {
+            Names::None => name.is_empty(),
+            Names::One => is_part(name),
+            Names::Lock => !name.is_empty(),
+            Names::Two(between) => {
+                let both = name.split_once(between);
+                both.is_some_and(|(first, second)| is_part(first) && is_part(second))
+            }
+        };
+        is_name.then_some(name)
+    }
+
+    /// The error that names the verbs which `routes` add to this path. None if they add none.
+    fn unknown_verb(&self, routes: &[Self]) -> Option<Problem> {
+        let rests = routes
+            .iter()
+            .filter_map(|it| it.path.strip_prefix(self.path));
+        let verbs: Vec<&str> = rests.filter(|rest| rest.starts_with(':')).collect();
+        Some(Problem::not_found(match verbs.split_last()? {
+            (only, []) => format!("the only action here is {only}"),
+            (last, others) => {
+                let name = self.operations[0].places().next().unwrap_or_default();
+                let others = others.join(", ");
+                format!("the actions of a {name} are {others} and {last}")
+            }
+        }))
+    }
+
+    fn method_not_allowed(&self) -> Problem {
+        let methods: Vec<&str> = self.operations.iter().map(|it| it.method).collect();
+        Problem::method_not_allowed(&methods.join(", "))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::find;
+    use crate::api::routes::OPERATIONS;
+
+    /// Fails for a row that another one hides, or whose path has a form that the table does not know.
+    #[test]
+    fn every_operation_is_found_at_its_address() {
+        for operation in OPERATIONS {
+            let path = operation.path.replace('{', "<").replace('}', ">");
+            let method = operation.method.parse().expect("it is a method");
+            let found = find(&method, &path).expect("it has this method");
+            let (found, name) = found.expect("it has this address");
+            assert_eq!(found.id, operation.id);
+            let names = path.find('<').zip(path.rfind('>'));
+            assert_eq!(&path[name], names.map_or("", |(from, to)| &path[from..=to]));
+        }
+    }
+}

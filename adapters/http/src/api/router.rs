@@ -1,0 +1,175 @@
+//! Serves one request: checks its client, and passes it to an operation of `routes.rs` or to a page
+//! for people.
+
+use crate::api::operation::ApiOperation;
+use crate::api::route_lookup::find;
+use crate::api::{csrf, docs, openapi};
+use crate::context::{AppState, Context};
+use crate::handlers::health::healthy;
+use crate::request::authentication::check_caller;
+use crate::request::head::{Head, check_head};
+use crate::request::path::{enter_zone, is_of_zone};
+use crate::request::trace::TracedRequest;
+use crate::response::document::with_headers;
+use crate::response::problem::{Answered, Problem};
+use crate::transport::body::{Body, Request, Response};
+use crate::transport::request_source::Source;
+use crate::ui;
+use http::Method;
+use http::header::{CONTENT_LENGTH, CONTENT_TYPE};
+use http::request::Parts;
+use hyper::body::Body as _;
+use std::sync::Arc;
+use tenure_core::base::ids::TraceId;
+use tenure_core::wire::codes;
+use tenure_rt::select;
+use tenure_rt::sync::watch;
+
+/// What a server with the maximum number of connections still answers.
+const HEALTH: [&str; 3] = ["/healthz", "/readyz", "/metrics"];
+
+/// What a server answers.
+#[derive(Clone)]
+pub(crate) enum Router {
+    /// It is ready.
+    Ready(Arc<AppState>),
+    /// It already has the maximum number of connections. Operators can still check its health.
+    Full(Arc<AppState>),
+    /// It is not ready yet, for this reason.
+    Waiting(watch::Receiver<String>),
+}
+
+/// What becomes of a request that is not refused.
+enum Routed {
+    Page(Response),
+    Operation(&'static ApiOperation, Context, Body),
+}
+
+impl Router {
+    /// Answers a request. One that waits ends as soon as the client's certificate is no longer valid.
+    pub(crate) async fn serve(self, request: Request, source: Source) -> Response {
+        let is_head = request.method() == Method::HEAD;
+        let traced = match &self {
+            Self::Ready(state) => Some(TracedRequest::new(
+                &request,
+                &state.trace_ids,
+                &state.metrics,
+            )),
+            Self::Full(_) | Self::Waiting(_) => None,
+        };
+        let trace = traced.as_ref().map(TracedRequest::id).unwrap_or_default();
+        let answered = match self.route(request, source, trace) {
+            Ok(Routed::Operation(operation, context, body)) => {
+                let certificate = context.certificate();
+                select! { biased;
+                    answered = operation.answer(context, body) => answered,
+                    problem = certificate.ends() => Err(problem),
+                }
+            }
+            Ok(Routed::Page(page)) => Ok(page),
+            Err(problem) => Err(problem),
+        };
+        let response = match traced {
+            Some(traced) => traced.end(answered),
+            None => answered.unwrap_or_else(Problem::into_response),
+        };
+        framed(response, is_head)
+    }
+
+    fn route(&self, request: Request, source: Source, trace: TraceId) -> Result<Routed, Problem> {
+        let (parts, body) = request.into_parts();
+        let mut head = Head::new(parts, source, trace);
+        match self {
+            Self::Ready(state) => {
+                csrf::check(state, &head)?;
+                enter_zone(&state.config, &mut head)?;
+                check_caller(&head)?;
+                match page_at(head.parts.uri.path()) {
+                    Some(page) => show(&head.parts, || page(state, &head.parts)),
+                    None => operation_for(state, head, body),
+                }
+            }
+            Self::Full(state) => {
+                csrf::check(state, &head)?;
+                check_caller(&head)?;
+                let path = head.parts.uri.path();
+                if HEALTH.contains(&path) {
+                    return operation_for(state, head, body);
+                }
+                find(&head.parts.method, path)?;
+                let detail = format!(
+                    "this server has reached its limit of {} connections: use another server, and close unused \
+                     connections",
+                    state.places_max
+                );
+                Err(Problem::new(codes::BUSY, detail))
+            }
+            Self::Waiting(why) => match head.parts.uri.path() {
+                "/healthz" => show(&head.parts, || Ok(healthy())),
+                _ => Err(Problem::new(codes::NOT_READY, why.borrow().clone())),
+            },
+        }
+    }
+}
+
+/// The page for people at this address. These are no operations of the API.
+fn page_at(path: &str) -> Option<fn(&AppState, &Parts) -> Answered> {
+    let is_file = |name: &str| !name.is_empty() && !name.contains('/');
+    Some(match path {
+        "/" | "/ui/" => |_, _| Ok(ui::home()),
+        "/ui" => |_, head| ui::page(head),
+        _ if path.starts_with("/ui/") => |_, head| ui::file(head),
+        "/docs" => |_, head| docs::show(head),
+        _ if path.strip_prefix("/docs/").is_some_and(is_file) => |_, head| docs::show(head),
+        "/openapi.json" => |_, head| openapi::show(head),
+        "/ca.crt" => |state, _| certificate(state),
+        _ => return None,
+    })
+}
+
+/// Answers with a page, which can only be read.
+fn show(head: &Parts, page: impl FnOnce() -> Answered) -> Result<Routed, Problem> {
+    match head.method {
+        Method::GET | Method::HEAD => page().map(Routed::Page),
+        _ => Err(Problem::method_not_allowed("GET")),
+    }
+}
+
+/// Passes a request to the operation at its address.
+fn operation_for(state: &Arc<AppState>, head: Head, body: Body) -> Result<Routed, Problem> {
+    let path = head.parts.uri.path();
+    let found = find(&head.parts.method, path)?;
+    if is_of_zone(path) && !state.config.now().takes_clients() {
+        let detail = "this is a quorum-only server, which serves no clients: use another one";
+        return Err(Problem::new(codes::NOT_READY, detail));
+    }
+    let Some((operation, name)) = found else {
+        return Err(match path {
+            "/v1/locks/" => Problem::bad_value("path", "the lock's name is empty"),
+            _ => Problem::not_found("there is nothing at this address"),
+        });
+    };
+    check_head(&head.parts)?;
+    let context = Context::new(Arc::clone(state), head, name)?;
+    Ok(Routed::Operation(operation, context, body))
+}
+
+/// Removes the body from the answer to `HEAD`. Hyper states only the length of a body that it sends,
+/// so this states that of the others.
+fn framed(mut response: Response, is_head: bool) -> Response {
+    if is_head || response.body().is_end_stream() {
+        let body = std::mem::replace(response.body_mut(), Body::empty());
+        if let Some(length) = body.size_hint().exact() {
+            response.headers_mut().insert(CONTENT_LENGTH, length.into());
+        }
+    }
+    response
+}
+
+/// The certificate with which clients verify the servers of this cluster.
+fn certificate(state: &AppState) -> Answered {
+    let none = || Problem::not_found("this server uses no TLS, and has no certificate");
+    let secure = state.keyring.now().cluster.ok_or_else(none)?;
+    let kind = (CONTENT_TYPE, "application/x-pem-file");
+    Ok(with_headers([kind], secure.certificate.to_string()))
+}

@@ -1,0 +1,387 @@
+//! An HTTP client that sends one request per connection, for operators' commands, for servers
+//! that join, and for the webhook.
+
+use bytes::Bytes;
+use http::header::LOCATION;
+use http::{Request, Response, StatusCode};
+use http_body_util::{BodyExt as _, Full};
+use hyper::body::{Body as _, Incoming};
+use hyper::client::conn::http1;
+use hyper_util::rt::TokioIo;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use serde_json::Value;
+use std::io;
+use std::net::SocketAddr;
+use std::time::Duration;
+use tenure_core::base::ids::TraceId;
+use tenure_rt::net::{Dialer, Stream, resolve_all};
+use tenure_rt::spawn;
+
+/// The maximum size of an answer. The largest one is the whole configuration, as JSON.
+const ANSWER_BYTES_MAX: usize = 4 << 20;
+/// How long one of several addresses may take to connect.
+const CONNECT_PATIENCE: Duration = Duration::from_secs(1);
+
+/// An HTTP request.
+#[derive(Clone, Copy, Debug)]
+pub struct Ask<'a> {
+    /// The method, such as `GET`.
+    pub method: &'static str,
+    /// The path with its query, already escaped.
+    pub path: &'a str,
+    /// The names and values of the form.
+    pub form: &'a [(&'a str, &'a str)],
+    /// The last change of the configuration that the caller has read, for `If-Match`.
+    pub expect: Option<u64>,
+    /// The idempotency key, by which the server recognizes a retry.
+    pub key: Option<&'a str>,
+    /// The trace to which the request belongs (W3C Trace Context). It is passed on unchanged.
+    pub traceparent: Option<&'a str>,
+    /// The API key of the user.
+    pub api_key: Option<&'a str>,
+    /// The log index for `Sent-After`, which [`ask_at`] sets.
+    pub sent_after: Option<u64>,
+}
+
+impl Ask<'_> {
+    /// A `GET` request without a form.
+    #[must_use]
+    pub const fn get(path: &str) -> Ask<'_> {
+        Ask {
+            method: "GET",
+            path,
+            form: &[],
+            expect: None,
+            key: None,
+            traceparent: None,
+            api_key: None,
+            sent_after: None,
+        }
+    }
+
+    fn with_form(&self, host: &str) -> io::Result<Request<Full<Bytes>>> {
+        let pairs = self.form.iter();
+        let pairs = pairs.map(|(name, value)| format!("{name}={}", escaped(value)));
+        let body = pairs.collect::<Vec<_>>().join("&");
+        self.with_body(host, "application/x-www-form-urlencoded", body)
+    }
+
+    fn with_body(&self, host: &str, kind: &str, body: String) -> io::Result<Request<Full<Bytes>>> {
+        let is_trace = |said: &&str| TraceId::of_traceparent(said).is_some();
+        let optional = [
+            ("if-match", self.expect.map(|it| format!("\"{it}\""))),
+            ("idempotency-key", self.key.map(str::to_owned)),
+            ("sent-after", self.sent_after.map(|it| it.to_string())),
+            (
+                "traceparent",
+                self.traceparent.filter(is_trace).map(str::to_owned),
+            ),
+            (
+                "authorization",
+                self.api_key.map(|key| format!("Bearer {key}")),
+            ),
+        ];
+        let mut request = Request::builder()
+            .method(self.method)
+            .uri(self.path)
+            .header("host", host)
+            .header("connection", "close")
+            .header("content-type", kind)
+            .header("content-length", body.len());
+        for (name, value) in optional {
+            if let Some(value) = value {
+                request = request.header(name, value);
+            }
+        }
+        request.body(Full::from(body)).map_err(io::Error::other)
+    }
+}
+
+/// Escapes text for a form or an address: everything but letters, digits and `.`, `_`, `-`.
+pub fn escaped(text: &str) -> String {
+    const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'.').remove(b'_').remove(b'-');
+    utf8_percent_encode(text, ESCAPED).to_string()
+}
+
+/// A failure after the connection was made, so that the server may have executed the request.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+struct AnswerLost(io::Error);
+
+/// Whether the server may have executed the request for which [`ask_at`] returned this error.
+pub fn is_answer_lost(error: &io::Error) -> bool {
+    error
+        .get_ref()
+        .is_some_and(|cause| cause.is::<AnswerLost>())
+}
+
+/// Sends a request to the server `name`. If the name has several addresses, the first one that can
+/// be reached is used. Returns the status and the document.
+///
+/// A change names a log index, so that it cannot take effect long after this call. The refusal of
+/// the first attempt tells the present index.
+///
+/// # Errors
+///
+/// No server answers, or the answer is not HTTP with JSON.
+pub async fn ask_at(dialer: &Dialer, name: &str, ask: &Ask<'_>) -> io::Result<(u16, Value)> {
+    let addresses = resolve_all(name).await?;
+    let mut ask = Ask {
+        sent_after: (ask.method != "GET").then_some(0),
+        ..*ask
+    };
+    loop {
+        let answer = ask_on(connect(dialer, &addresses).await?, name, &ask).await;
+        let (status, document) =
+            answer.map_err(|error| io::Error::new(error.kind(), AnswerLost(error)))?;
+        match document["sent_after"].as_u64() {
+            Some(index) if Some(index) > ask.sent_after => ask.sent_after = Some(index),
+            _ => return Ok((status, document)),
+        }
+    }
+}
+
+/// Like [`ask_at`], at one address of the name `host`.
+///
+/// # Errors
+///
+/// No server answers, or the answer is not HTTP with JSON.
+pub async fn ask_there(
+    dialer: &Dialer,
+    (address, host): (SocketAddr, &str),
+    ask: &Ask<'_>,
+) -> io::Result<(u16, Value)> {
+    ask_on(dialer.connect(address).await?, host, ask).await
+}
+
+/// Connects to the first address that can be reached. A name may also have addresses that are gone,
+/// or to which this machine has no route.
+async fn connect(dialer: &Dialer, addresses: &[SocketAddr]) -> io::Result<Stream> {
+    let count = u32::try_from(addresses.len()).unwrap_or(u32::MAX);
+    dialer.dial_any(addresses, CONNECT_PATIENCE * count).await
+}
+
+/// Like [`ask_at`], for answers that are not JSON.
+///
+/// # Errors
+///
+/// No server answers, or the answer is not HTTP.
+pub async fn text_at(dialer: &Dialer, name: &str, ask: &Ask<'_>) -> io::Result<(u16, String)> {
+    let stream = connect(dialer, &resolve_all(name).await?).await?;
+    let mut answer = Download::on(stream, ask.with_form(name)?).await?;
+    let body = answer.rest().await?;
+    Ok((answer.status(), String::from_utf8_lossy(&body).into_owned()))
+}
+
+/// An answer whose body is read piece by piece, since it may be a long file.
+pub struct Download(Response<Incoming>);
+
+impl Download {
+    /// Sends a request like [`ask_at`], and reads the head of the answer.
+    ///
+    /// # Errors
+    ///
+    /// No server answers, or the answer is not HTTP.
+    pub async fn begin(dialer: &Dialer, name: &str, ask: &Ask<'_>) -> io::Result<Self> {
+        let stream = connect(dialer, &resolve_all(name).await?).await?;
+        Self::on(stream, ask.with_form(name)?).await
+    }
+
+    async fn on(stream: Stream, request: Request<Full<Bytes>>) -> io::Result<Self> {
+        let mut builder = http1::Builder::new();
+        let handshake = builder
+            .title_case_headers(true)
+            .handshake(TokioIo::new(stream));
+        let (mut sender, connection) = handshake.await.map_err(broken)?;
+        let answer = sender.send_request(request);
+        // The task ends when the answer is read or dropped. The answer reports its errors.
+        drop(spawn(async move { drop(connection.await) }));
+        answer.await.map(Self).map_err(broken)
+    }
+
+    /// The status of the answer.
+    pub fn status(&self) -> u16 {
+        self.0.status().as_u16()
+    }
+
+    /// The number of bytes that are still to come, if the server has announced it.
+    pub fn bytes_left(&self) -> Option<u64> {
+        self.0.body().size_hint().exact()
+    }
+
+    /// The next piece of the body. `None` after the last one.
+    ///
+    /// # Errors
+    ///
+    /// The connection ended before the body.
+    pub async fn piece(&mut self) -> io::Result<Option<Bytes>> {
+        while let Some(frame) = self.0.body_mut().frame().await {
+            let frame = frame.map_err(|_| io::Error::other("the answer is cut off"))?;
+            if let Ok(piece) = frame.into_data() {
+                return Ok(Some(piece));
+            }
+        }
+        Ok(None)
+    }
+
+    async fn rest(&mut self) -> io::Result<Vec<u8>> {
+        let mut body = Vec::new();
+        while let Some(piece) = self.piece().await? {
+            body.extend_from_slice(&piece);
+            if body.len() > ANSWER_BYTES_MAX {
+                return Err(io::Error::other("the answer is too long"));
+            }
+        }
+        Ok(body)
+    }
+
+    /// The whole body, as a document.
+    ///
+    /// # Errors
+    ///
+    /// The body is cut off, too long, or not JSON.
+    pub async fn document(mut self) -> io::Result<Value> {
+        let body = self.rest().await?;
+        serde_json::from_slice(&body).map_err(|_| self.foreign(&body))
+    }
+
+    /// The error for an answer that is not JSON, such as a proxy's error page.
+    fn foreign(&self, body: &[u8]) -> io::Error {
+        let status = self.0.status();
+        if status == StatusCode::BAD_REQUEST && body.starts_with(b"this port uses TLS") {
+            return io::Error::other("this port uses TLS, and the request was sent without it");
+        }
+        let location = self.0.headers().get(LOCATION);
+        let location = location.and_then(|to| to.to_str().ok());
+        let redirect = location.map_or_else(String::new, |to| format!(" (a redirect to {to})"));
+        io::Error::other(format!(
+            "the answer is HTTP {status}{redirect}, and not from Tenure: check the address, and any proxy in between"
+        ))
+    }
+}
+
+/// The error of an exchange that ended before the head of an answer.
+fn broken(error: hyper::Error) -> io::Error {
+    if error.is_incomplete_message() {
+        return io::Error::other("the connection was closed without an answer");
+    }
+    match std::error::Error::source(&error).and_then(|it| it.downcast_ref::<io::Error>()) {
+        Some(cause) => io::Error::new(cause.kind(), cause.to_string()),
+        None if error.is_parse() => io::Error::other("the answer is not HTTP: check the port"),
+        None => io::Error::other(error),
+    }
+}
+
+/// Sends `json` instead of the form, to any program that speaks HTTP/1. Returns the status as soon
+/// as it has arrived, since such a program may keep the connection open.
+///
+/// # Errors
+///
+/// The connection breaks, or the answer is not HTTP.
+pub async fn post_json(stream: Stream, host: &str, ask: &Ask<'_>, json: &str) -> io::Result<u16> {
+    let request = ask.with_body(host, "application/json", json.to_owned())?;
+    Ok(Download::on(stream, request).await?.status())
+}
+
+async fn ask_on(stream: Stream, host: &str, ask: &Ask<'_>) -> io::Result<(u16, Value)> {
+    let answer = Download::on(stream, ask.with_form(host)?).await?;
+    Ok((answer.status(), answer.document().await?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Ask, ask_at, connect, escaped};
+    use bytes::BytesMut;
+    use std::net::{Ipv4Addr, SocketAddr};
+    use tenure_rt::net::{Dialer, Listener};
+    use tenure_rt::{block_on, spawn};
+
+    #[test]
+    fn the_first_reachable_address_is_used() {
+        let connected = block_on(async {
+            let any = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
+            let listener = Listener::bind(any).await.expect("a port is free");
+            let gone = Listener::bind(any).await.and_then(|gone| gone.local_addr());
+            let there = listener.local_addr().expect("it listens");
+            let both = [gone.expect("it listened"), there];
+            assert!(connect(&Dialer::PLAIN, &both[..1]).await.is_err());
+            connect(&Dialer::PLAIN, &both).await.is_ok()
+        });
+        assert!(connected.expect("there is a runtime"));
+    }
+
+    #[test]
+    fn what_is_no_letter_is_escaped() {
+        assert_eq!(escaped("au.perth-1_a"), "au.perth-1_a");
+        assert_eq!(escaped("a b&c=\u{e9}"), "a%20b%26c%3D%C3%A9");
+    }
+
+    /// The status and document, or the error, if a server sends `answer`.
+    fn read(answer: &'static str) -> String {
+        let read = block_on(async {
+            let any = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
+            let server = Listener::bind(any).await.expect("a port is free");
+            let at = server.local_addr().expect("it listens").to_string();
+            drop(spawn(async move {
+                let mut stream = server.accept().await.0.greet().await.expect("no TLS");
+                drop(stream.read(&mut BytesMut::new()).await);
+                drop(stream.write_all(&mut BytesMut::from(answer)).await);
+            }));
+            ask_at(&Dialer::PLAIN, &at, &Ask::get("/")).await
+        });
+        match read.expect("there is a runtime") {
+            Ok((status, document)) => format!("{status} {document}"),
+            Err(error) => error.to_string(),
+        }
+    }
+
+    #[test]
+    fn the_answers_of_proxies_are_understood() {
+        let cases = [
+            ("HTTP/1.1 409 Conflict\r\n\r\n[1]", "409 [1]"),
+            (
+                "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\n[1\r\n1\r\n]\r\n0\r\n\r\n",
+                "200 [1]",
+            ),
+            (
+                "HTTP/1.1 103 Early Hints\r\n\r\nHTTP/1.1 200 OK\r\n\r\n[1]",
+                "200 [1]",
+            ),
+            ("HTTP/1.1 502 Oops\r\n\r\n<html>", "HTTP 502 Bad Gateway"),
+            (
+                "HTTP/1.1 301 Moved\r\nLocation: https://a/\r\n\r\n",
+                "a redirect to https://a/",
+            ),
+            ("HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n[1]", "cut off"),
+            ("SSH-2.0\r\n", "not HTTP"),
+            ("", "closed without an answer"),
+        ];
+        for (answer, expected) in cases {
+            let read = read(answer);
+            assert!(read.contains(expected), "{answer:?}: {read}");
+        }
+    }
+
+    #[test]
+    fn a_change_names_what_was_seen() {
+        let ask = Ask {
+            method: "PATCH",
+            path: "/v1/config",
+            form: &[("by", "ann b")],
+            expect: Some(7),
+            key: Some("k-1"),
+            traceparent: Some("00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"),
+            api_key: Some("tnr_a_b"),
+            sent_after: Some(9),
+        };
+        let request = ask.with_form("h:1").unwrap();
+        let headers = request.headers();
+        assert_eq!(headers["if-match"], "\"7\"");
+        assert_eq!(headers["idempotency-key"], "k-1");
+        assert_eq!(headers["sent-after"], "9");
+        assert_eq!(headers["traceparent"], ask.traceparent.unwrap());
+        assert_eq!(headers["authorization"], "Bearer tnr_a_b");
+        let body = block_on(http_body_util::BodyExt::collect(request.into_body()));
+        assert_eq!(body.unwrap().unwrap().to_bytes(), "by=ann%20b");
+    }
+}

@@ -1,0 +1,7 @@
+//! What the handlers that take locks share: the claim, its wait, and locks that last as long as a
+//! connection.
+
+pub(crate) mod any_of;
+pub(crate) mod claim;
+pub(crate) mod connection_lock;
+pub(crate) mod wait;

@@ -1,0 +1,114 @@
+//! Claims for any of many locks: the locks to choose from, and the one to begin with.
+
+use crate::context::{Context, unexpected};
+use crate::request::params::{ClaimParams, Pick, mode_of};
+use crate::response::problem::{Problem, refuse_if};
+use bytes::Bytes;
+use std::hash::{BuildHasher, RandomState};
+use tenure_core::base::limits::{CLAIM_KEYS_MAX, KEY_BYTES_MAX, PAGE_MAX};
+use tenure_core::node::input::Query;
+use tenure_core::node::output::Reply;
+use tenure_core::protocol::key::{Key, path_prefix};
+use tenure_core::protocol::lock_set::Parts;
+use tenure_core::protocol::tags::Tags;
+use tenure_core::query::Listing;
+
+/// The locks that match the request, as this server knows them. The claim names exactly these, even
+/// if others match later.
+pub(crate) async fn found(context: &Context, claim: &mut ClaimParams) -> Result<Parts, Problem> {
+    let mode = mode_of(claim.sharing())?;
+    if !is_search(claim) {
+        let detail =
+            "name the locks in `all`, or search for them by `labels`, `selector` or `prefix`";
+        return Err(Problem::missing("all", detail));
+    }
+    let prefix = claim.prefix.take();
+    let mut listing = Listing {
+        prefix: prefix.as_deref().map_or_else(Bytes::new, path_prefix),
+        selector: claim.selector.take(),
+        labels: claim.condition.take(),
+        tolerates: Some(claim.tolerates.clone().unwrap_or(Tags::NONE)),
+        limit: PAGE_MAX,
+        ..Listing::default()
+    };
+    let mut found = search(context, listing.clone(), true).await?;
+    if found.is_empty() {
+        // The client may have written the labels a moment ago at another server, so ask the leader
+        // too.
+        found = search(context, listing.clone(), false).await?;
+    }
+    if found.is_empty() {
+        // Ignore taints: the claim then says what is wrong with these locks.
+        listing.tolerates = None;
+        found = search(context, listing, false).await?;
+    }
+    let detail = "no lock matches: only locks that are in use, or have labels, can be found";
+    Parts::alike(found, mode).map_err(|_| Problem::not_found(detail))
+}
+
+const fn is_search(claim: &ClaimParams) -> bool {
+    claim.prefix.is_some() || claim.selector.is_some() || claim.condition.is_some()
+}
+
+/// The locks that match, at most as many as one claim can name.
+async fn search(context: &Context, listing: Listing, is_stale: bool) -> Result<Vec<Key>, Problem> {
+    let page = match context.read(Query::List(listing).ask(is_stale)).await? {
+        Reply::Locks { page, .. } => page,
+        reply => return Err(unexpected(reply)),
+    };
+    let mut len = 0;
+    let keys = page.locks.into_iter().map(|lock| lock.key);
+    let fits = |key: &Key| {
+        len += key.as_bytes().len();
+        len <= KEY_BYTES_MAX
+    };
+    Ok(keys.take(CLAIM_KEYS_MAX).take_while(fits).collect())
+}
+
+/// Refuses fields that would otherwise be ignored. A claim either names its locks, or searches for
+/// them.
+pub(crate) fn check(claim: &ClaimParams) -> Result<(), Problem> {
+    let has_pairs = claim.key_values.is_some();
+    let is_named = has_pairs || claim.all.is_some();
+    let detail = "either name the locks, or search for them by `labels`, `selector` and `prefix`";
+    refuse_if(is_search(claim) && is_named, "any", detail)?;
+    let detail = "`key_values` names a single lock: list several in `all`";
+    refuse_if(claim.any.is_some() && has_pairs, "any", detail)?;
+    let detail = "a signature covers the locks of the claim: name them in `all`";
+    refuse_if(
+        is_search(claim) && claim.signature.is_some(),
+        "signature",
+        detail,
+    )?;
+    let detail = "a claim with `limits` takes all locks that it names";
+    refuse_if(claim.any.is_some() && claim.limits.is_some(), "any", detail)?;
+    let overlaps = claim.overlap == Some(true);
+    refuse_if(overlaps && !has_pairs, "overlap", "it needs `key_values`")
+}
+
+/// The index of the lock to try first, if any of them will do.
+pub(crate) fn begin(
+    context: &Context,
+    claim: &ClaimParams,
+    locks: &Parts,
+) -> Result<Option<u8>, Problem> {
+    match claim.any {
+        None if is_search(claim) => {
+            let detail = "a search needs `any`: a claim for all of its locks must name them";
+            Err(Problem::missing("any", detail))
+        }
+        None => Ok(None),
+        Some(Pick::First) => Ok(Some(0)),
+        Some(Pick::RoundRobin) => {
+            let turns = &context.state().turns;
+            let turn = turns.turn(context.zone(), locks, !context.explains());
+            Ok(u8::try_from(turn).ok())
+        }
+        Some(Pick::Random) => {
+            let count = u64::try_from(locks.count()).unwrap_or(1);
+            // The hasher has random keys, which is enough to spread the callers.
+            let drawn = RandomState::new().hash_one(count) % count;
+            Ok(u8::try_from(drawn).ok())
+        }
+    }
+}

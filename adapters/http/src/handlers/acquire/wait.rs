@@ -1,0 +1,109 @@
+//! Requests that may wait: claims and conversions.
+
+use crate::context::{Context, Decided, decided, refused};
+use crate::handlers::lock_bodies;
+use crate::response::problem::{Answered, Problem};
+use crate::state::gateway::Call;
+use std::time::Duration;
+use tenure_core::base::ids::TicketId;
+use tenure_core::protocol::answer::{Answer, Grant, Refusal};
+use tenure_core::protocol::key::KeyKind;
+use tenure_core::protocol::lock_set::Part;
+use tenure_rt::clock;
+
+/// A request that is answered within this time does not count as waiting.
+const AT_ONCE: Duration = Duration::from_secs(1);
+
+impl Context {
+    /// The first answer of the log to a request that may wait. For a short time the client may have
+    /// closed its end of the connection and still get the answer. After that the connection must be
+    /// open.
+    pub(crate) async fn first(&self, call: &mut Call<'_>) -> Result<Decided, Problem> {
+        if let Some(first) = clock::timeout(AT_ONCE, decided(call)).await {
+            return first;
+        }
+        let _waits = self.waits();
+        decided(call).await
+    }
+
+    /// Waits for the end of a claim. If `is_async`, returns its position instead. The queue entry
+    /// stays if the client has a key with which it can ask again.
+    pub(crate) async fn wait_for(
+        &self,
+        mut call: Call<'_>,
+        first: Decided,
+        wait_ms: u64,
+        (is_kept, is_async): (bool, bool),
+        warnings: Vec<String>,
+    ) -> Answered {
+        let (ticket, position, slot) = match first {
+            (Answer::Queued { ticket, position }, _, slot) => (ticket, Some(position), slot),
+            (Answer::Offered { ticket }, _, slot) => (ticket, None, slot),
+            decided => return end(self, decided, None, warnings),
+        };
+        // Without a wait only a retry is in the queue, and its client wants to know the position.
+        if is_async || wait_ms == 0 {
+            call.returns();
+            return match decided(&mut call).await? {
+                (
+                    Answer::Queued { .. }
+                    | Answer::Cancelled { .. }
+                    | Answer::Refused(Refusal::NoSuchTicket),
+                    ..,
+                ) => Ok(lock_bodies::accepted(ticket, position, is_kept, slot)),
+                ended => end(self, ended, position, warnings),
+            };
+        }
+        let _waits = self.waits();
+        // The log ends the wait (rule 32). If it does not, return the position.
+        let patience = Duration::from_millis(wait_ms).saturating_add(self.state().wait_margin);
+        match clock::timeout(patience, last(&mut call, ticket)).await {
+            Some(ended) => end(self, ended?, position, warnings),
+            None => {
+                call.returns();
+                Ok(lock_bodies::accepted(ticket, position, is_kept, slot))
+            }
+        }
+    }
+}
+
+/// The answer that ends the wait for `ticket`.
+pub(crate) async fn last(call: &mut Call<'_>, ticket: TicketId) -> Result<Decided, Problem> {
+    loop {
+        match decided(call).await? {
+            (Answer::Queued { ticket: same, .. } | Answer::Offered { ticket: same }, ..) => {
+                assert!(same == ticket, "one request has one ticket");
+            }
+            decided => return Ok(decided),
+        }
+    }
+}
+
+/// The response to a claim that has ended its wait. `warnings` are for a client that got the lock.
+pub(crate) fn end(
+    context: &Context,
+    (answer, held, slot): Decided,
+    position: Option<u64>,
+    warnings: Vec<String>,
+) -> Answered {
+    match (answer, held) {
+        (Answer::Granted(grant), Some((token, item))) => {
+            let found = (location(context, &grant), item.as_deref());
+            Ok(lock_bodies::granted(
+                (&grant, &token),
+                found,
+                slot,
+                warnings,
+            ))
+        }
+        (Answer::Refused(refusal), _) => Err(Problem::refused(refusal, position, slot)),
+        (answer, _) => Err(refused(answer, slot)),
+    }
+}
+
+/// The address of a grant whose locks the server has chosen.
+pub(crate) fn location(context: &Context, grant: &Grant) -> Option<String> {
+    let is_plain = |part: &Part| part.key.kind() == KeyKind::Plain;
+    let is_named = grant.parts.iter().all(is_plain);
+    (!is_named).then(|| context.address_of(grant.key()))
+}

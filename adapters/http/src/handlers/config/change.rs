@@ -1,0 +1,90 @@
+//! Reads and changes the shared configuration.
+
+use crate::context::{Context, refused, unexpected};
+use crate::response::document::{documents, ok, tagged};
+use crate::response::problem::{Answered, Problem, refuse_if};
+use crate::transport::body::Response;
+use serde::Serialize;
+use tenure_core::base::ids::Slot;
+use tenure_core::base::time::ClusterTime;
+use tenure_core::config::{Change, ConfigVersion, Shared};
+use tenure_core::node::input::{Admin, Ask, Query};
+use tenure_core::node::output::Reply;
+use tenure_core::protocol::answer::Answer;
+use tenure_core::protocol::command::Configure;
+
+documents! {
+    /// The version that a change has made.
+    struct MarkBody of(mark: ConfigVersion) {
+        change: u64 = mark.change.get(),
+        hash: String = hash(mark),
+    }
+}
+
+pub(crate) fn hash(mark: ConfigVersion) -> String {
+    format!("{:016x}", mark.hash)
+}
+
+/// A document with the last change as its `ETag`, which the `If-Match` of the next change names.
+pub(crate) fn marked(mark: ConfigVersion, slot: Slot, body: &impl Serialize) -> Response {
+    tagged(ok(slot, body), mark.change.get())
+}
+
+/// Refuses a request that also says other things than `field`, since it makes one change.
+pub(crate) fn is_alone(field: &'static str, others: &[bool]) -> Result<(), Problem> {
+    let detail = "change it in a request of its own";
+    refuse_if(others.contains(&true), field, detail)
+}
+
+impl Context {
+    /// The configuration, with its slot in the log and the agreed time there.
+    /// If `is_stale`, this server answers alone, also without a majority.
+    pub(crate) async fn read_config(
+        &self,
+        is_stale: bool,
+    ) -> Result<(Shared, Slot, ClusterTime), Problem> {
+        match self.read(Query::Config.ask(is_stale)).await? {
+            Reply::Config {
+                shared,
+                slot,
+                stamp,
+                ..
+            } => Ok((shared, slot, stamp)),
+            reply => Err(unexpected(reply)),
+        }
+    }
+
+    /// Makes the change that `change` computes from the current configuration. If another change
+    /// comes first, or if `If-Match` names another version, nothing changes. `by` is the name of
+    /// the operator.
+    pub(crate) async fn configure(
+        &self,
+        by: Option<String>,
+        change: impl FnOnce(&Shared) -> Result<Change, Problem>,
+    ) -> Answered {
+        let (mark, slot) = self.change(by, change).await?;
+        Ok(marked(mark, slot, &MarkBody::of(mark)))
+    }
+
+    /// Like [`Self::configure`], but returns the result instead of a response.
+    pub(crate) async fn change(
+        &self,
+        by: Option<String>,
+        change: impl FnOnce(&Shared) -> Result<Change, Problem>,
+    ) -> Result<(ConfigVersion, Slot), Problem> {
+        let client = self.keyed()?;
+        let expected = self.expected_change()?;
+        let (shared, ..) = self.read_config(false).await?;
+        let change = change(&shared)?;
+        let configure = Configure {
+            expect: expected.unwrap_or(shared.mark().change),
+            by: by.unwrap_or_else(|| self.holder()),
+            change,
+        };
+        let ask = Ask::Admin(Admin::Configure(configure));
+        match self.decide(client, ask).await? {
+            (Answer::Configured { mark }, slot) => Ok((mark, slot)),
+            (answer, slot) => Err(refused(answer, slot)),
+        }
+    }
+}

@@ -1,0 +1,190 @@
+//! Events as a continuous stream of server-sent events, which browsers read natively.
+//!
+//! The stream is a sequence of watches, like those of a client that repeats its request. The next
+//! watch begins when the last page was sent. So the server stores nothing for a slow listener, and
+//! tells it if there were more events than it remembers. Listeners at the same position share the
+//! watch and its page.
+
+use super::events::{EventBody, page, scope};
+use crate::context::{Context, unexpected};
+use crate::request::cursor::PAGE_DEFAULT;
+use crate::request::head::single;
+use crate::request::params::{EventParams, EventStream, read_since};
+use crate::response::document::{NO_STORE, labelled};
+use crate::response::problem::{Answered, Problem};
+use crate::response::streamed_body::lasting;
+use crate::state::event_cache::{EventText, ViewerKey};
+use crate::transport::body::{Body, Response};
+use bytes::Bytes;
+use http::HeaderValue;
+use http::header::{CACHE_CONTROL, CONTENT_TYPE};
+use std::fmt::Write;
+use std::time::Duration;
+use tenure_core::base::time::ClusterTime;
+use tenure_core::node::input::{Ask, Watch, Watched};
+use tenure_core::node::output::{Failure, Reply};
+use tenure_core::query::{EventId, EventPage, EventQuery};
+use tenure_rt::clock::millis;
+use tenure_rt::sync::mpsc;
+use tenure_rt::{clock, select, spawn};
+
+const LAST_EVENT_ID: &str = "Last-Event-ID";
+/// The longest pause without an event. Then a heartbeat is sent, so that each side notices when the
+/// other is gone.
+const SILENCE_MAX: Duration = Duration::from_secs(15);
+/// How long a browser waits before it reconnects, in milliseconds. An election takes less time.
+const RETRY: &str = "retry: 2000\n\n";
+/// Tells the listener that it has missed events, and must read the current state of the locks.
+const CUT: &str = "event: cut\ndata: {\"event\":\"cut\"}\n\n";
+
+/// Answers with events, as one page or as a stream.
+pub(crate) async fn list(context: Context, query: Box<EventParams>) -> Answered {
+    match *query {
+        EventParams::Page(fields) => page(context, fields).await,
+        EventParams::Stream(fields) => answer(context, fields).await,
+    }
+}
+
+async fn answer(context: Context, fields: Box<EventStream>) -> Answered {
+    let sign = match fields.heartbeat.unwrap_or_default() {
+        true => SignOfLife::Event,
+        false => SignOfLife::Comment,
+    };
+    // A browser that reconnects uses its first address, with an old `since`.
+    let last = single(context.headers(), LAST_EVENT_ID)?;
+    let last = last.map(|id| read_since(LAST_EVENT_ID, id)).transpose()?;
+    let mut query = EventQuery {
+        of: scope(
+            fields.lock,
+            fields.prefix.as_deref(),
+            fields.selector.as_ref(),
+            fields.reserved,
+        )?,
+        after: last.or(fields.since),
+        limit: PAGE_DEFAULT,
+    };
+    // If this server cannot serve the listener, it says why now. It could not do so once the stream
+    // has begun.
+    let build = |_| first_page(&context, &query, sign);
+    let limit = &context.state().answer_limit;
+    let first = limit.admit(context.zone(), build).await?;
+    query.after = Some(first.upto);
+    let (pages, more) = mpsc::channel(1);
+    drop(spawn(go_on(context, query, sign, pages)));
+    let mut answer = Response::new(Body::from(first.text));
+    let headers = answer.headers_mut();
+    headers.insert(CONTENT_TYPE, HeaderValue::from_static("text/event-stream"));
+    headers.insert(CACHE_CONTROL, NO_STORE);
+    Ok(labelled(lasting(answer, more), true))
+}
+
+/// Sends events until the listener disconnects, or this server can no longer serve it. Then the
+/// listener reconnects to any server.
+async fn go_on(
+    context: Context,
+    mut query: EventQuery,
+    sign: SignOfLife,
+    pages: mpsc::Sender<Bytes>,
+) {
+    let certificate = context.certificate();
+    let client = (context.identity(), context.zone());
+    while let Ok(place) = pages.reserve().await {
+        let build = |_| next_page(&context, &client, &query);
+        let page = select! { biased;
+            () = pages.closed() => return,
+            _ = certificate.ends() => return,
+            page = context.state().answer_limit.admit(context.zone(), build) => page,
+        };
+        let Ok(page) = page else {
+            return;
+        };
+        query.after = Some(page.upto);
+        place.send(sign.or_events_of(page));
+    }
+}
+
+/// The beginning of the stream, with the events that have happened already.
+async fn first_page(
+    context: &Context,
+    query: &EventQuery,
+    sign: SignOfLife,
+) -> Result<EventText, Problem> {
+    let page = ask(context, query, Duration::ZERO).await?;
+    let text = [RETRY.as_bytes(), &sign.or_events_of(page.clone())].concat();
+    let text = text.into();
+    Ok(EventText { text, ..page })
+}
+
+/// Waits for the next page, together with the listeners at the same position.
+async fn next_page(
+    context: &Context,
+    client: &ViewerKey,
+    query: &EventQuery,
+) -> Result<EventText, Problem> {
+    let since = clock::now();
+    // The listener whose request this one shares may have disconnected meanwhile.
+    let asked = async {
+        let wait = SILENCE_MAX.saturating_sub(clock::now().since(since));
+        ask(context, query, wait).await.ok()
+    };
+    let page = context.state().pages.next(client, query, asked).await;
+    page.ok_or_else(|| Problem::failed(&Failure::Busy))
+}
+
+/// How to tell a listener that nothing happened. Each heartbeat has an ID, which advances the
+/// listener's position.
+#[derive(Clone, Copy)]
+enum SignOfLife {
+    /// A comment, which browsers ignore.
+    Comment,
+    /// An event, which scripts in a browser can see.
+    Event,
+}
+
+impl SignOfLife {
+    fn or_events_of(self, page: EventText) -> Bytes {
+        let upto = page.upto;
+        match self {
+            _ if !page.text.is_empty() => page.text,
+            Self::Comment => comment(upto).into(),
+            Self::Event => {
+                format!("id: {upto}\nevent: heartbeat\ndata: {{\"event\":\"heartbeat\"}}\n\n")
+                    .into()
+            }
+        }
+    }
+}
+
+fn comment(upto: EventId) -> String {
+    format!(":\nid: {upto}\n\n")
+}
+
+/// The events since the last page. The text is empty if there were none during `wait`.
+async fn ask(context: &Context, query: &EventQuery, wait: Duration) -> Result<EventText, Problem> {
+    let (what, wait_ms) = (Watched::Locks(query.clone()), millis(wait));
+    match context.read(Ask::Watch(Watch { what, wait_ms })).await? {
+        Reply::Events { page, stamp, .. } => Ok(EventText {
+            text: text_of(&page, stamp).into(),
+            upto: page.upto,
+            told: clock::now(),
+        }),
+        reply => Err(unexpected(reply)),
+    }
+}
+
+fn text_of(page: &EventPage, now: ClusterTime) -> String {
+    let mut text = String::new();
+    if page.is_cut {
+        text.push_str(CUT);
+        if page.transitions.is_empty() {
+            text.push_str(&comment(page.upto));
+        }
+    }
+    for event in &page.transitions {
+        let (id, name) = (event.moment, event.what.name());
+        let body = serde_json::to_string(&EventBody::of(event, now));
+        let body = body.expect("an event is always JSON");
+        write!(text, "id: {id}\nevent: {name}\ndata: {body}\n\n").expect("a string takes all");
+    }
+    text
+}

@@ -1,0 +1,38 @@
+//! Repeats the check of `/readyz` for observers within this process.
+
+use crate::context::{AppState, Context};
+use crate::handlers::health::readiness;
+use crate::request::head::Head;
+use crate::transport::request_source::Source;
+use http::Request;
+use std::sync::Arc;
+use std::time::Duration;
+use tenure_core::base::ids::TraceId;
+use tenure_core::config::Config;
+use tenure_rt::{clock, select};
+
+/// The pause between two checks. A change of the configuration ends it early.
+const CHECK_EVERY: Duration = Duration::from_millis(250);
+
+/// Gets the result of each check, with the reason if the server is not ready, and the configuration.
+pub type OnReadiness = Box<dyn Fn(Result<(), String>, Arc<Config>) + Send + Sync>;
+
+/// Checks the readiness until the node stops.
+pub(crate) async fn follow(state: Arc<AppState>, report: OnReadiness) {
+    let mut config = state.config.clone();
+    let (parts, ()) = Request::new(()).into_parts();
+    let head = Head::new(parts, Source::default(), TraceId::default());
+    let context = Context::new(state, head, 0..0);
+    let context = context.expect("a request without a path names no lock");
+    loop {
+        let ready = readiness(&context).await;
+        let ready = ready.map(drop).map_err(|why| why.detail().to_owned());
+        report(ready, config.now());
+        select! { biased;
+            runs = config.changed() => if !runs {
+                return;
+            },
+            () = clock::sleep(CHECK_EVERY) => {}
+        }
+    }
+}

@@ -1,0 +1,302 @@
+//! Work queues: push and take items, end attempts, and list, retry and drop items.
+
+use crate::context::{Context, decided, refused, respond, unexpected};
+use crate::handlers::lock_bodies::ItemBody;
+use crate::handlers::locks;
+use crate::request::cursor::Cursors;
+use crate::request::params::{ClaimParams, requests};
+use crate::response::document::{documents, labelled, ok};
+use crate::response::explain;
+use crate::response::problem::{Answered, Problem, refuse_if};
+use std::num::NonZeroU32;
+use tenure_core::base::ids::ItemId;
+use tenure_core::base::limits::ATTEMPTS_DEFAULT;
+use tenure_core::base::values::Span;
+use tenure_core::node::input::{Ask, Query};
+use tenure_core::node::output::Reply;
+use tenure_core::protocol::answer::{Answer, Refusal};
+use tenure_core::protocol::command::Client;
+use tenure_core::protocol::key::Key;
+use tenure_core::protocol::lock_set::Parts;
+use tenure_core::query::{ItemQuery, ItemState, ItemView, QueueView, RowPage};
+
+/// How many changes of one request wait for the log at the same time. They can share an entry.
+const CHANGES_AT_ONCE: usize = 64;
+
+requests! {
+    PushParams { channel, data, data_hex, replace, delay, item_priority, attempts, retry }
+    TakeParams {
+        row_selector, order, tolerates, holder, ttl, expires, wait, r#async, public_key, signature, session, seq,
+        done_through
+    }
+    /// The end of an attempt.
+    ReportParams { token, signature, session, seq, done_through }
+    /// The end of a failed attempt.
+    FailParams { token, signature, session, seq, done_through, exit_status, failure_reason }
+    QueuesParams { row_selector, row_sort, limit, cursor, stale }
+    ItemsParams { item_state, row_selector, row_sort, limit, cursor, stale }
+    RetryItemsParams { row_selector, limit, cursor }
+    DropItemsParams { item_state, row_selector, limit, cursor }
+}
+
+documents! {
+    /// An item that is in its channel.
+    struct PushedBody<'a> of(channel: &'a Key, item: ItemId, replaced: bool) {
+        item: String = item.to_string(),
+        queue: &'a str = channel.queue(),
+        /// An item that was waiting got the data, instead of a new one.
+        replaced: bool,
+        /// Warnings about the request.
+        warnings?: Vec<String> = Vec::new(),
+    }
+
+    /// The item that a request changed or removed.
+    struct ChangedItemBody<'a> of(key: &'a Key, item: ItemId) {
+        item: String = item.to_string(),
+        queue: &'a str = key.queue(),
+    }
+
+    /// The items that a request changed or removed.
+    struct ChangedItemsBody<'a> of(key: &'a Key, items: &[ItemId], cursor: Option<String>) {
+        items: Vec<String> = items.iter().map(ItemId::to_string).collect(),
+        queue: &'a str = key.queue(),
+        /// If more items match, repeat the request with this cursor.
+        cursor?: Option<String>,
+    }
+
+    /// An item after a failed attempt.
+    struct FailedAttemptBody<'a> of(channel: &'a Key, item: ItemId, retry_ms: Option<u64>) {
+        item: String = item.to_string(),
+        queue: &'a str = channel.queue(),
+        /// The time until the next attempt. 0 if a push has replaced the item, and null if its attempts
+        /// are used up.
+        retry_ms: Option<u64>,
+    }
+
+    /// A page of items.
+    struct ItemsBody<'a> of(page: &'a RowPage<ItemView>, cursors: &Cursors) {
+        items: Vec<ItemBody<'a>> = page.rows.iter().map(ItemBody::of).collect(),
+        /// The cursor of the next page, if there is one.
+        cursor?: Option<String> = cursors.after(page, ItemView::cursor),
+    }
+
+    /// A work queue with items.
+    struct QueueBody<'a> of(view: &'a QueueView) {
+        queue: &'a str = &view.name,
+        /// The items that wait, are delayed or will be retried.
+        depth: u64 = view.depth,
+        /// The channels whose next item waits for a worker.
+        ready: u64 = view.ready,
+        /// The items that workers have.
+        taken: u64 = view.taken,
+        /// The items whose attempts are used up.
+        failed: u64 = view.failed,
+        /// The bytes that count towards the bound of the queue.
+        bytes: u64 = view.bytes,
+        /// The workers that wait for an item.
+        workers: u64 = view.workers,
+        /// The age of the oldest item that has not failed. null if there is none.
+        oldest_ms: Option<u64> = view.oldest_ms,
+    }
+
+    /// A page of work queues.
+    struct QueuesBody<'a> of(page: &'a RowPage<QueueView>, cursors: &Cursors) {
+        queues: Vec<QueueBody<'a>> = page.rows.iter().map(QueueBody::of).collect(),
+        /// The cursor of the next page, if there is one.
+        cursor?: Option<String> = cursors.after(page, QueueView::cursor),
+    }
+}
+
+/// Adds an item to a channel, or updates its last one.
+pub(crate) async fn push(context: Context, fields: Box<PushParams>) -> Answered {
+    let channel = Key::channel(queue_in(&context)?.queue(), fields.channel.as_ref());
+    let channel = channel.map_err(|why| Problem::bad_value("channel", why.to_string()))?;
+    let has_both = fields.data.is_some() && fields.data_hex.is_some();
+    refuse_if(has_both, "data_hex", "give `data` or `data_hex`, not both")?;
+    let data = fields.data.map(String::into_bytes).or(fields.data_hex);
+    let or_endless = |max: Option<NonZeroU32>| max.map_or(0, NonZeroU32::get);
+    let push = Ask::Push {
+        channel: channel.clone(),
+        data: data.unwrap_or_default().into(),
+        replace: fields.replace.unwrap_or_default(),
+        delay_ms: fields.delay.map_or(0, Span::ms),
+        priority: fields.item_priority.unwrap_or_default(),
+        attempts: fields.attempts.map_or(ATTEMPTS_DEFAULT, or_endless),
+        retries_last: fields.retry.unwrap_or_default(),
+    };
+    let decided = context.decide(context.keyed()?, push).await?;
+    respond!(decided, Answer::Pushed { item, replaced } =>
+        PushedBody::of(&channel, item, replaced))
+}
+
+/// Takes the next item by a claim for its channel.
+pub(crate) async fn take(context: Context, fields: Box<TakeParams>) -> Answered {
+    let (selector, order) = (fields.row_selector, fields.order.unwrap_or_default());
+    let next = Parts::next_item(queue_in(&context)?.queue(), selector.as_ref(), order);
+    let next = next.map_err(|why| Problem::bad_value("selector", why.to_string()))?;
+    let claim = Box::new(ClaimParams {
+        tolerates: fields.tolerates,
+        holder: fields.holder,
+        ttl: fields.ttl,
+        expires: fields.expires,
+        wait: fields.wait,
+        r#async: fields.r#async,
+        public_key: fields.public_key,
+        signature: fields.signature,
+        session: fields.session,
+        seq: fields.seq,
+        done_through: fields.done_through,
+        ..ClaimParams::default()
+    });
+    locks::take(context, next, claim).await
+}
+
+/// Removes the item of a grant, and releases its channel.
+pub(crate) async fn done(context: Context, fields: Box<ReportParams>) -> Answered {
+    let proof = context.proof(fields.token, fields.signature, fields.session)?;
+    let numbered = (fields.session, fields.seq, fields.done_through);
+    let client = context.caller(numbered).await?;
+    let decided = context.decide(client, Ask::Complete { proof }).await?;
+    respond!(decided, Answer::Completed { item } => ChangedItemBody::of(&context.key(), item))
+}
+
+/// Counts the attempt at the item of a grant as failed, and releases its channel.
+pub(crate) async fn fail(context: Context, fields: Box<FailParams>) -> Answered {
+    let proof = context.proof(fields.token, fields.signature, fields.session)?;
+    let numbered = (fields.session, fields.seq, fields.done_through);
+    let client = context.caller(numbered).await?;
+    let reason = fields.failure_reason.unwrap_or_default();
+    let report = Ask::fail_attempt(proof, fields.exit_status, reason);
+    let decided = context.decide(client, report).await?;
+    respond!(decided, Answer::AttemptFailed { item, retry_ms } =>
+        FailedAttemptBody::of(&context.key(), item, retry_ms))
+}
+
+pub(crate) async fn list(context: Context, fields: Box<QueuesParams>) -> Answered {
+    let (is_stale, cursors) = (fields.stale.unwrap_or_default(), context.cursors());
+    let page = (fields.cursor.as_deref(), fields.limit);
+    let paging = cursors.paging((fields.row_selector, fields.row_sort), page)?;
+    match context.read(Query::Queues(paging).ask(is_stale)).await? {
+        Reply::Queues { page, slot, .. } => {
+            let body = QueuesBody::of(&page, cursors);
+            Ok(labelled(ok(slot, &body), is_stale))
+        }
+        reply => Err(unexpected(reply)),
+    }
+}
+
+pub(crate) async fn items(context: Context, fields: Box<ItemsParams>) -> Answered {
+    let (is_stale, cursors) = (fields.stale.unwrap_or_default(), context.cursors());
+    let page = (fields.cursor.as_deref(), fields.limit);
+    let query = ItemQuery {
+        queue: queue_in(&context)?,
+        state: fields.item_state,
+        paging: cursors.paging((fields.row_selector, fields.row_sort), page)?,
+    };
+    match context.read(Query::Items(query).ask(is_stale)).await? {
+        Reply::Items { page, slot, .. } => {
+            let body = ItemsBody::of(&page, cursors);
+            Ok(labelled(ok(slot, &body), is_stale))
+        }
+        reply => Err(unexpected(reply)),
+    }
+}
+
+/// Lets an item wait for a worker at once, with all of its attempts.
+pub(crate) async fn retry(context: Context, _: Box<()>) -> Answered {
+    let (key, item) = (queue_in(&context)?, item_in(&context)?);
+    let queue = key.clone();
+    let retry = Ask::RetryItem { queue, item };
+    let decided = context.decide(context.keyed()?, retry).await?;
+    respond!(decided, Answer::ItemRetried { item } => ChangedItemBody::of(&key, item))
+}
+
+/// Removes an item that no worker has.
+pub(crate) async fn remove(context: Context, _: Box<()>) -> Answered {
+    let (key, item) = (queue_in(&context)?, item_in(&context)?);
+    let queue = key.clone();
+    let remove = Ask::DropItem { queue, item };
+    let decided = context.decide(context.keyed()?, remove).await?;
+    respond!(decided, Answer::ItemDropped { item } => ChangedItemBody::of(&key, item))
+}
+
+/// Retries a page of the failed items that match a selector.
+pub(crate) async fn retry_matching(context: Context, fields: Box<RetryItemsParams>) -> Answered {
+    let page = (fields.cursor.as_deref(), fields.limit);
+    let query = ItemQuery {
+        queue: queue_in(&context)?,
+        state: Some(ItemState::Failed),
+        paging: context
+            .cursors()
+            .paging((fields.row_selector, None), page)?,
+    };
+    change_page(&context, query, |queue, item| Ask::RetryItem {
+        queue,
+        item,
+    })
+    .await
+}
+
+/// Removes a page of the items that match a state or a selector.
+pub(crate) async fn remove_matching(context: Context, fields: Box<DropItemsParams>) -> Answered {
+    if fields.item_state.is_none() && fields.row_selector.is_none() {
+        let detail = "say which items to drop: give a `selector`, a `state`, or both";
+        return Err(Problem::missing("selector", detail));
+    }
+    let page = (fields.cursor.as_deref(), fields.limit);
+    let query = ItemQuery {
+        queue: queue_in(&context)?,
+        state: fields.item_state,
+        paging: context
+            .cursors()
+            .paging((fields.row_selector, None), page)?,
+    };
+    change_page(&context, query, Ask::drop_item_in(fields.item_state)).await
+}
+
+/// Reads a page of items, and requests a change for each. Skips those that a worker has, or that are
+/// gone by then.
+async fn change_page(
+    context: &Context,
+    query: ItemQuery,
+    change: fn(Key, ItemId) -> Ask,
+) -> Answered {
+    let queue = query.queue.clone();
+    // A dry run checks the permission, also if no item matches.
+    let dry_run = explain::instead_of(change(queue.clone(), ItemId::new(0)));
+    context.read(dry_run).await?;
+    let (page, mut slot) = match context.read(Query::Items(query).ask(false)).await? {
+        Reply::Items { page, slot, .. } => (page, slot),
+        reply => return Err(unexpected(reply)),
+    };
+    let listed: Vec<ItemId> = page.rows.iter().map(|item| item.id).collect();
+    let cursor = context.cursors().after(&page, ItemView::cursor);
+    drop(page);
+    let mut changed = Vec::new();
+    for batch in listed.chunks(CHANGES_AT_ONCE) {
+        let send = |item: &ItemId| context.call(Client::None, change(queue.clone(), *item));
+        for mut call in batch.iter().map(send).collect::<Result<Vec<_>, _>>()? {
+            let (answer, _, at) = decided(&mut call).await?;
+            slot = slot.max(at);
+            match answer {
+                Answer::ItemRetried { item } | Answer::ItemDropped { item } => changed.push(item),
+                Answer::Refused(Refusal::ItemTaken | Refusal::NoSuchItem) => {}
+                answer => return Err(refused(answer, at)),
+            }
+        }
+    }
+    Ok(ok(slot, &ChangedItemsBody::of(&queue, &changed, cursor)))
+}
+
+/// The queue in the address, as the key of its channel without pairs.
+fn queue_in(context: &Context) -> Result<Key, Problem> {
+    let queue = Key::channel(&context.names()?.0, None);
+    queue.map_err(|why| Problem::bad_value("queue", why.to_string()))
+}
+
+fn item_in(context: &Context) -> Result<ItemId, Problem> {
+    let (_, item) = context.names()?;
+    let item = item.and_then(|item| item.parse().ok()).map(ItemId::new);
+    let detail = "expected the `item` of another answer: a number";
+    item.ok_or_else(|| Problem::bad_value("item", detail))
+}

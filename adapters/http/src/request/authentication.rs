@@ -1,0 +1,100 @@
+//! TLS for the HTTP API: which clients are authenticated, and the public data about certificates.
+
+use crate::request::credentials::api_key;
+use crate::request::head::Head;
+use crate::response::problem::Problem;
+use crate::transport::request_source::Source;
+use std::net::IpAddr;
+use std::sync::Arc;
+use tenure_core::config::Principal;
+use tenure_core::wire::codes;
+use tenure_host::log_refused_credential;
+use tenure_rt::tls::{PeerIdentity, User};
+
+/// Data of a cluster with TLS.
+#[derive(Clone)]
+pub struct Secure {
+    /// The certificate of the authority by which clients recognize the cluster, as PEM. Any client
+    /// may have it.
+    pub certificate: Arc<str>,
+    /// The ID of the authority in invitations: 32 hex digits, by which a server that joins recognizes
+    /// the others. During a rotation this is the old authority.
+    pub authority: Arc<str>,
+    /// The content of the token key file. Only a server with an invitation of the current authority
+    /// gets it. None during a rotation: an owner of the old key could invite a server, and so learn
+    /// the new key.
+    pub token_key: Option<Arc<str>>,
+}
+
+/// The certificate with which a client authenticates, if it does.
+#[derive(Clone, Default)]
+pub(crate) struct Certificate(Option<(PeerIdentity, User, Option<IpAddr>)>);
+
+impl Certificate {
+    /// The certificate of a request whose client proved to be `principal`.
+    pub(crate) fn of(principal: Principal, source: &Source) -> Self {
+        let by = source.identity().filter(|_| match principal {
+            Principal::Certificate(_) | Principal::Root | Principal::Server => true,
+            Principal::Key(_) | Principal::Local | Principal::Anonymous | Principal::Itself => {
+                false
+            }
+        });
+        Self(by.map(|caller| (caller.clone(), caller.user(), source.address())))
+    }
+
+    /// Waits until the certificate is no longer valid, and returns the reason.
+    pub(crate) async fn ends(&self) -> Problem {
+        let Some((caller, user, from)) = &self.0 else {
+            return std::future::pending().await;
+        };
+        caller.changes_from(user).await;
+        refused(caller.user(), *from)
+    }
+}
+
+/// The error for a client that is not authenticated.
+fn refused(user: User, from: Option<IpAddr>) -> Problem {
+    match user {
+        User::Refused(why) => refused_credential(&why, from),
+        _ => Problem::unauthenticated(),
+    }
+}
+
+/// Logs that a credential is refused, and returns the error for its client.
+fn refused_credential(why: &str, from: Option<IpAddr>) -> Problem {
+    log_refused_credential(from, why);
+    Problem::new(codes::UNAUTHENTICATED, why.to_owned())
+}
+
+/// Whether clients need no authentication for this path. These are the health checks, the
+/// documentation, the files of the dashboard, and public keys. A server that joins proves its right
+/// by its invitation.
+fn is_open(path: &str) -> bool {
+    const ALONE: [&str; 8] = [
+        "/",
+        "/healthz",
+        "/readyz",
+        "/ca.crt",
+        "/openapi.json",
+        "/.well-known/jwks.json",
+        "/v1/members:join",
+        "/ui",
+    ];
+    ALONE.contains(&path)
+        || path == "/docs"
+        || ["/docs/", "/ui/"].iter().any(|at| path.starts_with(at))
+}
+
+/// Refuses a client that is not authenticated at a port that requires it, or whose credential cannot
+/// be read.
+pub(crate) fn check_caller(head: &Head) -> Result<(), Problem> {
+    if head.principal != Principal::Anonymous || is_open(head.parts.uri.path()) {
+        return Ok(());
+    }
+    let from = head.source.address();
+    if api_key(&head.parts.headers).is_err() {
+        let why = "the header Authorization cannot be read: send one API key, as `Bearer tnr_…`";
+        return Err(refused_credential(why, from));
+    }
+    Err(refused(head.source.user(), from))
+}

@@ -1,0 +1,158 @@
+//! The identity of a client, from the API key in the header `Authorization` or from its connection.
+
+use crate::transport::request_source::Source;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use http::header::AUTHORIZATION;
+use http::{HeaderMap, HeaderName, HeaderValue};
+use tenure_core::config::{KeyHash, Principal};
+
+/// The prefix of every API key. Other credentials are meant for a proxy in between, and are
+/// ignored.
+pub(crate) const KEY_PREFIX: &str = "tnr_";
+const ON_BEHALF_OF: HeaderName = HeaderName::from_static("on-behalf-of");
+
+/// The name of the service's own user, from the header `On-Behalf-Of`.
+pub(crate) fn on_behalf_of(headers: &HeaderMap) -> Option<Box<str>> {
+    let name = headers.get(ON_BEHALF_OF)?;
+    Some(String::from_utf8_lossy(name.as_bytes()).into())
+}
+
+/// What the client of a request proved about its identity. With a credential that cannot be read it
+/// proved nothing, whatever its connection would allow.
+pub(crate) fn principal(headers: &HeaderMap, source: &Source) -> Principal {
+    match api_key(headers) {
+        Ok(Some(key)) => Principal::Key(key),
+        Ok(None) => source.user().principal(),
+        Err(Unreadable) => Principal::Anonymous,
+    }
+}
+
+/// A header `Authorization` that has neither an API key nor a credential for a proxy.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) struct Unreadable;
+
+/// The API key of a request, if it has one.
+pub(crate) fn api_key(headers: &HeaderMap) -> Result<Option<KeyHash>, Unreadable> {
+    let mut found = None;
+    for value in headers.get_all(AUTHORIZATION) {
+        if let Some(key) = key_in(value)?
+            && found.replace(key).is_some_and(|other| other != key)
+        {
+            return Err(Unreadable);
+        }
+    }
+    Ok(found)
+}
+
+/// The API key in `Bearer KEY`, or in `Basic` as the password with any user name.
+fn key_in(value: &HeaderValue) -> Result<Option<KeyHash>, Unreadable> {
+    let text = value.to_str().map_err(|_| Unreadable)?.trim();
+    let (scheme, credential) = text.split_once([' ', '\t']).ok_or(Unreadable)?;
+    let credential = credential.trim();
+    if scheme.eq_ignore_ascii_case("basic") {
+        let pair = STANDARD.decode(credential).map_err(|_| Unreadable)?;
+        let pair = String::from_utf8_lossy(&pair);
+        let (_, password) = pair.split_once(':').ok_or(Unreadable)?;
+        return key_or_foreign(password, &pair);
+    }
+    let is_bearer = scheme.eq_ignore_ascii_case("bearer");
+    key_or_foreign(if is_bearer { credential } else { "" }, text)
+}
+
+/// The hash of `secret` if that is an API key. Otherwise the `whole` credential is a proxy's, unless
+/// it has a key in a wrong place.
+fn key_or_foreign(secret: &str, whole: &str) -> Result<Option<KeyHash>, Unreadable> {
+    if secret.starts_with(KEY_PREFIX) {
+        return Ok(Some(KeyHash::of(secret)));
+    }
+    // By chance the prefix may also occur within the Base64 of a token.
+    let mut words =
+        whole.split(|letter: char| !letter.is_ascii_alphanumeric() && !"-_.".contains(letter));
+    match words.any(|word| word.starts_with(KEY_PREFIX)) {
+        true => Err(Unreadable),
+        false => Ok(None),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The identity of a client on loopback with these headers.
+    fn with(values: &[&str]) -> Principal {
+        let mut headers = HeaderMap::new();
+        for value in values {
+            let value = HeaderValue::from_bytes(value.as_bytes()).expect("it is a value");
+            headers.append(AUTHORIZATION, value);
+        }
+        principal(&headers, &Source::default())
+    }
+
+    fn basic(pair: impl AsRef<[u8]>) -> String {
+        format!("Basic {}", STANDARD.encode(pair))
+    }
+
+    #[test]
+    fn a_key_is_found_however_clients_send_it() {
+        let key = Principal::Key(KeyHash::of("tnr_ab_cd"));
+        for value in [
+            "Bearer tnr_ab_cd",
+            "bearer  tnr_ab_cd ",
+            "Bearer\ttnr_ab_cd",
+            &basic("ann:tnr_ab_cd"),
+            &basic(":tnr_ab_cd"),
+            &basic(b"\xe9:tnr_ab_cd"),
+        ] {
+            assert_eq!(with(&[value]), key, "{value}");
+            assert_eq!(with(&["Bearer eyJhbGci", value, value]), key, "{value}");
+        }
+    }
+
+    #[test]
+    fn the_credential_of_a_proxy_is_ignored() {
+        for value in [
+            "Bearer eyJtnr_hb.tnr_Gci",
+            "Negotiate YII=",
+            &basic("ann:sécret"),
+        ] {
+            assert_eq!(with(&[value]), Principal::Local, "{value}");
+        }
+    }
+
+    #[test]
+    fn a_credential_that_cannot_be_read_proves_nothing() {
+        for value in [
+            "Bearer tnr_é",
+            "Bearer \u{a0}tnr_ab_cd",
+            "Bearer \"tnr_ab_cd\"",
+            "Bearer Bearer tnr_ab_cd",
+            "Bearer ",
+            "",
+            "tnr_ab_cd",
+            "Digest tnr_ab_cd",
+            "Basic ?",
+            &basic("tnr_ab_cd"),
+            &basic("tnr_ab_cd:"),
+            &basic("ann: tnr_ab_cd"),
+        ] {
+            assert_eq!(with(&[value]), Principal::Anonymous, "{value}");
+            let both = with(&["Bearer tnr_ab_cd", value]);
+            assert_eq!(both, Principal::Anonymous, "{value}");
+        }
+        assert_eq!(
+            with(&["Bearer tnr_a", "Bearer tnr_b"]),
+            Principal::Anonymous
+        );
+    }
+
+    #[test]
+    fn no_damaged_byte_after_the_prefix_makes_a_key_count_as_absent() {
+        for byte in (0x20..=0xff).filter(|byte| *byte != 0x7f) {
+            let value = HeaderValue::from_bytes(&[&b"Bearer tnr_"[..], &[byte]].concat());
+            assert_ne!(key_in(&value.expect("it is a value")), Ok(None), "{byte}");
+            let value = basic([&b"ann:tnr_"[..], &[byte]].concat());
+            assert_ne!(with(&[&value]), Principal::Local, "{byte}");
+        }
+    }
+}

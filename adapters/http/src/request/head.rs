@@ -1,0 +1,97 @@
+//! The head of a request, and its size limits.
+
+use crate::request::credentials::principal;
+use crate::response::problem::Problem;
+use crate::transport::request_source::Source;
+use http::request::Parts;
+use http::{HeaderMap, HeaderValue, StatusCode};
+use tenure_core::base::ids::{TraceId, ZoneId};
+use tenure_core::config::Principal;
+
+/// The maximum size of all headers.
+const HEAD_BYTES_MAX: usize = 16 << 10;
+/// The maximum size of the address. It has room for the longest key, escaped, and a query.
+const ADDRESS_BYTES_MAX: usize = 16 << 10;
+
+/// A request without its body.
+pub(crate) struct Head {
+    pub(crate) parts: Parts,
+    pub(crate) source: Source,
+    /// The ID of the request in the logs.
+    pub(crate) trace: TraceId,
+    /// What the client proved about its identity.
+    pub(crate) principal: Principal,
+    /// The zone that the address named, before that was removed from it.
+    pub(crate) zone: Option<InZone>,
+}
+
+/// The zone that the address of a request names.
+pub(crate) enum InZone {
+    /// An existing zone.
+    Known(ZoneId),
+    /// A zone that does not exist. The node decides what the client may learn about that.
+    Unknown(String),
+}
+
+impl Head {
+    pub(crate) fn new(parts: Parts, source: Source, trace: TraceId) -> Self {
+        Self {
+            principal: principal(&parts.headers, &source),
+            parts,
+            source,
+            trace,
+            zone: None,
+        }
+    }
+}
+
+/// Refuses a request if its head is too long, or if programs could interpret its address in
+/// different ways.
+pub(crate) fn check_head(head: &Parts) -> Result<(), Problem> {
+    let address = head.uri.path_and_query();
+    if address.map_or(0, |address| address.as_str().len()) > ADDRESS_BYTES_MAX {
+        let detail = format!("an address can have at most {ADDRESS_BYTES_MAX} bytes");
+        let status = StatusCode::URI_TOO_LONG;
+        return Err(Problem::too_long(status, "address", detail));
+    }
+    if head.uri.path().contains('\\') {
+        let detail = "browsers and proxies read `\\` in an address as `/`: write %5C";
+        return Err(Problem::bad_value("path", detail));
+    }
+    let fields = head.headers.iter();
+    let bytes: usize = fields
+        .map(|(name, value)| name.as_str().len() + value.len())
+        .sum();
+    if bytes > HEAD_BYTES_MAX {
+        let detail = format!("the headers can have at most {HEAD_BYTES_MAX} bytes in total");
+        let status = StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE;
+        return Err(Problem::too_long(status, "head", detail));
+    }
+    Ok(())
+}
+
+/// The value of a header that a request has at most once.
+pub(crate) fn only<'a>(
+    headers: &'a HeaderMap,
+    name: &'static str,
+) -> Result<Option<&'a HeaderValue>, Problem> {
+    // To compare a few names is faster than to parse and hash this one.
+    let named = headers
+        .iter()
+        .filter(|(it, _)| it.as_str().eq_ignore_ascii_case(name));
+    let mut values = named.map(|(_, value)| value);
+    let value = values.next();
+    match values.next() {
+        Some(_) => Err(Problem::twice(name)),
+        None => Ok(value),
+    }
+}
+
+/// The text of a header that a request has at most once.
+pub(crate) fn single<'a>(
+    headers: &'a HeaderMap,
+    name: &'static str,
+) -> Result<Option<&'a str>, Problem> {
+    let text = only(headers, name)?.map(HeaderValue::to_str).transpose();
+    text.map_err(|_| Problem::bad_value(name, "it is not plain text"))
+}

@@ -1,0 +1,205 @@
+//! The fields that each request accepts beside its address. All others are errors.
+//!
+//! `request/params/table.rs` has a row for each field: its type, how it is read, and its description. So a
+//! request lists only the names of its fields, by `requests!` beside its handler.
+
+use crate::request::fields::{RawField, each};
+use crate::request::head::single;
+use crate::request::willow_json;
+use crate::response::problem::Problem;
+use http::HeaderMap;
+use http::header::ACCEPT;
+use http::request::Parts;
+
+mod duration;
+mod field_spec;
+mod lock_set;
+mod parsers;
+pub(crate) mod table;
+
+pub(crate) use duration::Lives;
+pub(crate) use field_spec::FieldSpec;
+pub(crate) use parsers::{Pick, ROLES, Sharing, mode_of, selection};
+pub(crate) use table::described;
+
+/// Fields for which clients should use a header instead, so that no proxy logs them.
+pub(crate) const IN_HEADER: [(&str, &str); 2] =
+    [("token", "Lock-Token"), ("session", "Lock-Session")];
+
+/// The fields of a request, as its handler gets them. The struct may be large, and some requests
+/// wait for a long time, so it is boxed.
+pub(crate) trait Params: Sized {
+    /// The names of the fields.
+    const NAMES: &'static [&'static str];
+    /// The descriptions of the fields. Requests may use one name for different things.
+    const SPECS: &'static [FieldSpec];
+
+    /// Reads the fields from the query, the headers and the body of a request, and adds warnings about
+    /// them.
+    fn read(head: &Parts, body: &[u8], warnings: &mut Vec<String>) -> Result<Box<Self>, Problem>;
+}
+
+/// What became of a field. None if the request does not have it.
+pub(crate) type Set = Option<Result<(), Problem>>;
+/// What messages call a field, if not by its name.
+pub(crate) type Label = Option<&'static str>;
+
+/// A list of fields, each of which a request may have once.
+pub(crate) trait RequestFields: Default {
+    const LIST: &'static [&'static str];
+    const DESCRIBED: &'static [FieldSpec];
+
+    /// Sets the field with this name.
+    fn set(&mut self, name: &str, label: Label, value: RawField<'_>) -> Set;
+}
+
+impl<F: RequestFields> Params for F {
+    const NAMES: &'static [&'static str] = F::LIST;
+    const SPECS: &'static [FieldSpec] = F::DESCRIBED;
+
+    fn read(head: &Parts, body: &[u8], warnings: &mut Vec<String>) -> Result<Box<Self>, Problem> {
+        let mut fields = Box::<Self>::default();
+        for (name, header) in IN_HEADER {
+            if F::LIST.contains(&name)
+                && let Some(value) = single(&head.headers, header)?
+            {
+                let value = RawField::Text(value.into());
+                fields.set(name, Some(header), value).transpose()?;
+            }
+        }
+        each(head, body, |name, value| {
+            warnings.extend(duration::warning(name, &value, F::DESCRIBED));
+            warnings.extend(parsers::right_warning(name, &value));
+            let set = if let Some(field) = duration::named_in_ms(name, F::DESCRIBED) {
+                fields.set(field, None, duration::in_ms(name, value)?)
+            } else if name == willow_json::CHECKED_PAIRS
+                && F::LIST.contains(&table::key_values.name())
+            {
+                fields.set(
+                    table::limits.name(),
+                    Some(willow_json::CHECKED_PAIRS),
+                    value,
+                )
+            } else {
+                fields.set(name, None, value)
+            };
+            set.unwrap_or_else(|| Err(Problem::unknown_field(name, F::LIST)))
+        })?;
+        Ok(fields)
+    }
+}
+
+/// Defines a struct for the fields of each request, beside the handler that reads them.
+macro_rules! requests {
+    ($($(#[$doc:meta])* $request:ident { $($field:ident),* })*) => {$(
+        $(#[$doc])*
+        #[derive(Default)]
+        pub(crate) struct $request {
+            $(pub(crate) $field: Option<$crate::request::params::table::$field>,)*
+        }
+
+        impl $crate::request::params::RequestFields for $request {
+            const LIST: &'static [&'static str] = &[$($crate::request::params::table::$field.name()),*];
+            const DESCRIBED: &'static [$crate::request::params::FieldSpec] = &[$($crate::request::params::table::$field.spec()),*];
+
+            fn set(
+                &mut self,
+                name: &str,
+                label: $crate::request::params::Label,
+                value: $crate::request::fields::RawField<'_>,
+            ) -> $crate::request::params::Set {
+                $(if name == $crate::request::params::table::$field.name() {
+                    return Some($crate::request::params::table::$field.put(&mut self.$field, label, value));
+                })*
+                None
+            }
+        }
+    )*};
+}
+
+pub(crate) use requests;
+
+// The requests that several files read.
+requests! {
+    /// A claim on pairs, or on several locks.
+    ClaimParams {
+        key_values, all, any, prefix, selector, condition, overlap, holder, ttl, expires, wait, mode, permits, capacity,
+        r#async, lock_delay, priority, tolerates, public_key, signature, session, seq, done_through, reentrant, limits,
+        claim_value
+    }
+    Events { lock, prefix, selector, reserved, since, limit, wait, stale }
+    EventStream { lock, prefix, selector, reserved, since, heartbeat }
+    /// A change that is fully described by its address.
+    ChangeParams { by }
+    Inspect { stale }
+}
+
+/// No fields.
+impl RequestFields for () {
+    const LIST: &'static [&'static str] = &[];
+    const DESCRIBED: &'static [FieldSpec] = &[];
+
+    fn set(&mut self, _: &str, _: Label, _: RawField<'_>) -> Set {
+        None
+    }
+}
+
+/// A claim on the lock in the address: all fields but those that name locks.
+#[derive(Default)]
+pub(crate) struct ClaimOnOne(pub(crate) Box<ClaimParams>);
+
+impl RequestFields for ClaimOnOne {
+    const LIST: &'static [&'static str] = ClaimParams::LIST.split_at(6).1;
+    const DESCRIBED: &'static [FieldSpec] = ClaimParams::DESCRIBED;
+
+    fn set(&mut self, name: &str, label: Label, value: RawField<'_>) -> Set {
+        let is_known = Self::LIST.contains(&name);
+        is_known.then(|| self.0.set(name, label, value)).flatten()
+    }
+}
+
+/// The fields of health checks, which are ignored.
+pub(crate) struct Ignored;
+
+impl Params for Ignored {
+    const NAMES: &'static [&'static str] = &[];
+    const SPECS: &'static [FieldSpec] = &[];
+
+    fn read(_: &Parts, _: &[u8], _: &mut Vec<String>) -> Result<Box<Self>, Problem> {
+        Ok(Box::new(Self))
+    }
+}
+
+/// A query for events. The header `Accept` selects the form of the answer.
+pub(crate) enum EventParams {
+    Page(Box<Events>),
+    Stream(Box<EventStream>),
+}
+
+impl Params for EventParams {
+    const NAMES: &'static [&'static str] = Events::LIST;
+    const SPECS: &'static [FieldSpec] = Events::DESCRIBED;
+
+    fn read(head: &Parts, body: &[u8], warnings: &mut Vec<String>) -> Result<Box<Self>, Problem> {
+        Ok(Box::new(match is_stream_wanted(&head.headers) {
+            true => Self::Stream(Params::read(head, body, warnings)?),
+            false => Self::Page(Params::read(head, body, warnings)?),
+        }))
+    }
+}
+
+fn is_stream_wanted(headers: &HeaderMap) -> bool {
+    let accepted = headers.get_all(ACCEPT).iter();
+    let mut kinds = accepted
+        .filter_map(|value| value.to_str().ok())
+        .flat_map(|value| value.split(','));
+    kinds.any(|kind| {
+        let name = kind.split(';').next().unwrap_or_default();
+        name.trim().eq_ignore_ascii_case("text/event-stream")
+    })
+}
+
+/// Reads the position in the header `label`, which has the form of the field `since`.
+pub(crate) fn read_since(label: &'static str, text: &str) -> Result<table::since, Problem> {
+    table::since.read(label, RawField::Text(text.into()))
+}

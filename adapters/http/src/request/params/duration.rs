@@ -1,0 +1,86 @@
+//! Durations in requests. A number without a unit counts milliseconds, and always earns a warning:
+//! etcd, Consul and Redis read it as seconds. `ttl_ms` and its like have the unit in their names.
+
+use super::field_spec::FieldSpec;
+use crate::request::fields::RawField;
+use crate::response::problem::Problem;
+use tenure_core::base::limits::{TTL_MS_MAX, TTL_MS_MIN, WAIT_MS_MAX};
+use tenure_core::base::values::{Span, is_longest_wait, is_unbounded, keyword, number};
+
+/// How long a lock lasts.
+#[derive(Clone, Copy)]
+pub(crate) enum Lives {
+    Static,
+    /// As long as its connection.
+    Connected,
+    For(Span),
+}
+
+/// The duration for which a name such as `ttl_ms` stands, if the request has it.
+pub(super) fn named_in_ms(name: &str, specs: &[FieldSpec]) -> Option<&'static str> {
+    let name = name.strip_suffix("_ms")?;
+    find(name, specs).map(FieldSpec::name)
+}
+
+/// The value of a field such as `ttl_ms`, with its unit.
+pub(super) fn in_ms<'a>(name: &str, value: RawField<'a>) -> Result<RawField<'a>, Problem> {
+    if value.is_null() {
+        return Ok(value);
+    }
+    let ms = value.as_text().and_then(|text| number::<u64>(&text));
+    let wrong = || Problem::bad_value(name.to_owned(), "expected a whole number of milliseconds");
+    Ok(RawField::Text(
+        format!("{}ms", ms.ok_or_else(wrong)?).into(),
+    ))
+}
+
+/// The warning for a duration without a unit.
+pub(super) fn warning(name: &str, value: &RawField<'_>, specs: &[FieldSpec]) -> Option<String> {
+    find(name, specs)?;
+    let text = value.as_text()?;
+    let ms = Span::parse(&text)
+        .ok()
+        .filter(|span| !span.has_unit())?
+        .ms();
+    let number = tenure_core::base::values::bare(&text);
+    Some(format!(
+        "`{name}` has no unit: it means {ms} ms; write \"{number}s\" for seconds"
+    ))
+}
+
+fn find<'a>(name: &str, specs: &'a [FieldSpec]) -> Option<&'a FieldSpec> {
+    let is_it = |spec: &&FieldSpec| spec.is_duration() && spec.name() == name;
+    specs.iter().find(is_it)
+}
+
+pub(super) fn lives(text: &str) -> Result<Lives, String> {
+    match Span::parse(text) {
+        Ok(ttl) => within(ttl, TTL_MS_MIN, TTL_MS_MAX).map(Lives::For),
+        Err(_) if is_unbounded(text) => Ok(Lives::Static),
+        Err(_) if keyword(text) == "connection" => Ok(Lives::Connected),
+        Err(error) => Err(format!(r#"{error}; or "none", or "connection""#)),
+    }
+}
+
+/// The timeout of a wait. `forever` and `unlimited` are the longest one.
+pub(super) fn wait(text: &str) -> Result<Span, String> {
+    match is_longest_wait(text) {
+        true => Ok(Span::of_ms(WAIT_MS_MAX)),
+        false => at_most::<WAIT_MS_MAX>(text),
+    }
+}
+
+pub(super) fn at_most<const MS_MAX: u64>(text: &str) -> Result<Span, String> {
+    within(Span::parse(text).map_err(|why| why.to_string())?, 0, MS_MAX)
+}
+
+fn within(span: Span, min: u64, max: u64) -> Result<Span, String> {
+    match span.ms() {
+        ms if ms > max => Err(format!("{ms} ms is above the maximum of {max} ms")),
+        ms if ms >= min => Ok(span),
+        ms if span.has_unit() => Err(format!("{ms} ms is below the minimum of {min} ms")),
+        ms => Err(format!(
+            r#"{ms} means {ms} ms, below the minimum of {min} ms; write "{ms}s" for seconds"#
+        )),
+    }
+}

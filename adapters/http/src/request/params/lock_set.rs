@@ -1,0 +1,64 @@
+//! Lists of locks in JSON.
+
+use super::field_spec::FieldSpec;
+use super::parsers::{self, mode_of};
+use crate::request::fields::{Members, RawField, string};
+use crate::request::keys;
+use crate::response::problem::{Problem, refuse_if};
+use serde_json::value::RawValue;
+use tenure_core::protocol::key::Key;
+use tenure_core::protocol::lock_set::{Part, Parts};
+
+/// The fields of each lock of a claim.
+const PART: &[&str] = &["lock", "key_values", "mode", "permits", "capacity"];
+
+/// Reads a list such as `[{"lock": "deploy/prod", "mode": "shared"}, {"key_values": {…}}, …]`.
+pub(super) fn many(field: &FieldSpec, value: RawField<'_>) -> Result<Parts, Problem> {
+    let list = value.json(field.name(), "several locks are a list: send them as JSON")?;
+    let Ok(all) = serde_json::from_str::<Vec<&RawValue>>(list.get()) else {
+        let shape = r#"expected [{"lock": "deploy/prod", "mode": "shared"}, …]"#;
+        return Err(Problem::bad_value("all", shape));
+    };
+    let parts: Result<Vec<Part>, Problem> =
+        all.into_iter().map(|json| of_one(field, json)).collect();
+    Parts::new(parts?).map_err(|why| Problem::bad_value("all", why.to_string()))
+}
+
+fn of_one(field: &FieldSpec, json: &RawValue) -> Result<Part, Problem> {
+    let Ok(Members(members)) = serde_json::from_str(json.get()) else {
+        let shape = r#"expected {"lock": "deploy/prod"}, or {"key_values": {…}}"#;
+        return Err(Problem::bad_value("all", shape));
+    };
+    let (mut key, mut mode) = (None, None);
+    let (mut permits, mut capacity) = (None, None);
+    for (name, raw) in members {
+        let value = RawField::Json(raw);
+        if PART.contains(&&*name) && value.is_null() {
+            continue;
+        }
+        let count = |label| parsers::permits(&field.called(label), RawField::Json(raw));
+        let is_twice = match &*name {
+            "lock" => key.replace(of_name(raw)?).is_some(),
+            "key_values" => key.replace(keys::of_pairs("key_values", raw)?).is_some(),
+            "mode" => mode
+                .replace(parsers::mode(&field.called("all.mode"), value)?)
+                .is_some(),
+            "permits" => permits.replace(count("all.permits")?).is_some(),
+            "capacity" => capacity.replace(count("all.capacity")?).is_some(),
+            _ => return Err(Problem::unknown_field(&name, PART)),
+        };
+        refuse_if(is_twice, "all", "each entry needs one lock and one mode")?;
+    }
+    let no_lock = || Problem::missing("all.lock", "name the lock: `lock` or `key_values`");
+    let key = key.ok_or_else(no_lock)?;
+    Ok(Part {
+        key,
+        mode: mode_of((mode, permits, capacity))?,
+    })
+}
+
+fn of_name(json: &RawValue) -> Result<Key, Problem> {
+    let name = string(json);
+    let name = name.ok_or_else(|| Problem::bad_value("all.lock", "expected a string"))?;
+    Key::from_text(&name).map_err(|error| Problem::bad_value("all.lock", error.to_string()))
+}

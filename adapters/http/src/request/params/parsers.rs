@@ -1,0 +1,280 @@
+//! Reads the values of single fields, each with its limits.
+
+use super::field_spec::FieldSpec;
+use crate::request::fields::{Members, RawField};
+use crate::request::{keys, willow_json};
+use crate::response::problem::Problem;
+use std::borrow::Cow;
+use std::str::FromStr;
+use tenure_core::base::ids::{NodeId, RequestSeq};
+use tenure_core::base::limits::{
+    IDENTIFIER_BYTES_MAX, ITEM_BYTES_MAX, PERMITS_MAX, REASON_BYTES_MAX,
+};
+use tenure_core::base::token::PublicKey;
+use tenure_core::base::values::{Address, bare, is_unbounded, keyword, number};
+use tenure_core::config::Role;
+use tenure_core::protocol::command::Mode;
+use tenure_core::protocol::key::{Key, locks_doubt};
+use tenure_core::protocol::tags::Tags;
+use tenure_core::query::{ChannelOrder, Group, ItemState, Selector, including_reserved};
+
+/// What the role of a member can be.
+pub(crate) const ROLES: &str = "expected voter, quorum-only or observer";
+
+/// Pairs in JSON, or their text.
+pub(super) fn pair_list(field: &FieldSpec, value: RawField<'_>) -> Result<Key, Problem> {
+    let name = field.name();
+    if let Some(json) = value.structured() {
+        return keys::of_pairs(name, json);
+    }
+    let wrong = |why| Problem::bad_value(name, format!("{why}. Example: repo=web,user=ann"));
+    Key::from_pair_list(&value.text(name)?).map_err(wrong)
+}
+
+/// The pairs of a claim for limits.
+pub(super) fn limited(field: &FieldSpec, value: RawField<'_>) -> Result<Key, Problem> {
+    let checked = value.structured().and_then(willow_json::checked_pairs);
+    pair_list(field, checked.map_or(value, RawField::Json))
+}
+
+pub(super) fn group(field: &FieldSpec, value: RawField<'_>) -> Result<Group, Problem> {
+    let name = field.name();
+    if let Some(json) = value.structured() {
+        return keys::of_group(name, json);
+    }
+    let wrong = |why| Problem::bad_value(name, format!("{why}. Example: user,kind=build"));
+    Group::from_text(&value.text(name)?).map_err(wrong)
+}
+
+/// The maximum of a limit, or nothing for `none`.
+pub(super) fn maximum(text: &str) -> Result<Option<u32>, String> {
+    let max = bound(text).filter(|max| *max <= Some(PERMITS_MAX));
+    max.ok_or_else(|| format!("expected a number from 0 to {PERMITS_MAX}, or none"))
+}
+
+/// The data of an item in hex digits, which may be in several lines.
+pub(super) fn hex(text: &str) -> Result<Vec<u8>, String> {
+    let digits: String = bare(text).split_whitespace().collect();
+    match keys::from_hex(&digits).ok_or("expected two hex digits for each byte")? {
+        bytes if bytes.len() <= ITEM_BYTES_MAX => Ok(bytes),
+        bytes => Err(format!(
+            "it has {} bytes; the maximum is {ITEM_BYTES_MAX}",
+            bytes.len()
+        )),
+    }
+}
+
+pub(super) fn order(text: &str) -> Option<ChannelOrder> {
+    ChannelOrder::named(&keyword(text))
+}
+
+pub(super) fn item_state(text: &str) -> Option<ItemState> {
+    let is_it = |state: &ItemState| bare(text).eq_ignore_ascii_case(state.name());
+    ItemState::ALL.into_iter().find(is_it)
+}
+
+/// Whether an item is retried at the back of its channel.
+pub(super) fn is_back(text: &str) -> Option<bool> {
+    let is = |word| bare(text).eq_ignore_ascii_case(word);
+    (is("back") || is("front")).then(|| is("back"))
+}
+
+/// Any text. The node checks it.
+pub(super) fn plain(field: &FieldSpec, value: RawField<'_>) -> Result<String, Problem> {
+    Ok(value.text(field.name())?.into_owned())
+}
+
+/// A text such as a location, without its quotes.
+pub(super) fn word(field: &FieldSpec, value: RawField<'_>) -> Result<String, Problem> {
+    Ok(bare(&value.text(field.name())?).to_owned())
+}
+
+/// Text of a limited size.
+pub(super) fn text(field: &FieldSpec, value: RawField<'_>) -> Result<String, Problem> {
+    let text = value.text(field.name())?.into_owned();
+    at_most(field.bytes_max(), field, text)
+}
+
+/// Why an attempt failed. A long text is shortened, because a refusal would leave the item taken.
+pub(super) fn failure_reason(field: &FieldSpec, value: RawField<'_>) -> Result<String, Problem> {
+    let mut reason = plain(field, value)?;
+    reason.truncate(reason.floor_char_boundary(REASON_BYTES_MAX));
+    Ok(reason)
+}
+
+/// The exit status of a command. Python reports a signal as a negative number, and Windows a crash
+/// as an unsigned one of 32 bits.
+pub(super) fn exit_status(text: &str) -> Option<i32> {
+    number(text).or_else(|| number(text).map(u32::cast_signed))
+}
+
+/// The identifier of a session: any text, or typed pairs in JSON.
+pub(super) fn identifier(field: &FieldSpec, value: RawField<'_>) -> Result<String, Problem> {
+    let text = match value.structured() {
+        Some(json) => keys::of_pairs(field.name(), json)?.to_string(),
+        None => value.text(field.name())?.into_owned(),
+    };
+    at_most(IDENTIFIER_BYTES_MAX, field, text)
+}
+
+/// The data of an item. A JSON object or list stands for its text.
+pub(super) fn data(field: &FieldSpec, value: RawField<'_>) -> Result<String, Problem> {
+    let json = value.structured().map(|json| json.get().into());
+    text(field, json.map_or(value, RawField::Text))
+}
+
+fn at_most(bytes_max: usize, field: &FieldSpec, text: String) -> Result<String, Problem> {
+    if text.len() > bytes_max {
+        let detail = format!("it has {} bytes; the maximum is {bytes_max}", text.len());
+        return Err(Problem::bad_value(field.name(), detail));
+    }
+    Ok(text)
+}
+
+/// A number within the limits of its field.
+pub(super) fn count<T: TryFrom<u64>>(field: &FieldSpec, value: RawField<'_>) -> Result<T, Problem> {
+    count_in(field.range(), field, value)
+}
+
+pub(super) fn permits(field: &FieldSpec, value: RawField<'_>) -> Result<u32, Problem> {
+    count_in((1, PERMITS_MAX.into()), field, value)
+}
+
+fn count_in<T: TryFrom<u64>>(
+    (min, max): (u64, u64),
+    field: &FieldSpec,
+    value: RawField<'_>,
+) -> Result<T, Problem> {
+    let count = number::<u64>(&value.text(field.name())?);
+    let count = count.filter(|count| (min..=max).contains(count));
+    let count = count.and_then(|count| T::try_from(count).ok());
+    let detail = || format!("expected a number from {min} to {max}");
+    count.ok_or_else(|| Problem::bad_value(field.name(), detail()))
+}
+
+pub(super) fn mode(field: &FieldSpec, value: RawField<'_>) -> Result<Mode, Problem> {
+    let detail = r#"expected "exclusive", "shared", "nl", "cr", "cw", "pr", "pw" or "ex""#;
+    let mode = Mode::named(&value.text(field.name())?);
+    mode.ok_or_else(|| Problem::bad_value(field.name(), detail))
+}
+
+/// The lock with which a claim for any of many locks begins.
+#[derive(Clone, Copy)]
+pub(crate) enum Pick {
+    First,
+    Random,
+    RoundRobin,
+}
+
+impl Pick {
+    pub(super) fn named(name: &str) -> Option<Self> {
+        match &*keyword(name) {
+            "first" => Some(Self::First),
+            "random" => Some(Self::Random),
+            "round-robin" => Some(Self::RoundRobin),
+            _ => None,
+        }
+    }
+}
+
+pub(super) fn role(name: &str) -> Option<Role> {
+    match &*keyword(name) {
+        "voter" => Some(Role::Voter),
+        "quorum-only" => Some(Role::QuorumOnly),
+        "observer" => Some(Role::Observer),
+        _ => None,
+    }
+}
+
+/// A number, or nothing for `none`.
+pub(super) fn bound<T: FromStr>(text: &str) -> Option<Option<T>> {
+    match is_unbounded(text) {
+        true => Some(None),
+        false => number(text).map(Some),
+    }
+}
+
+pub(super) fn seq(text: &str) -> Option<RequestSeq> {
+    RequestSeq::try_from(number::<u64>(text)?).ok()
+}
+
+pub(super) fn public_key(text: &str) -> Option<PublicKey> {
+    PublicKey::parse(bare(text)).filter(PublicKey::is_sound)
+}
+
+pub(super) fn node(text: &str) -> Option<NodeId> {
+    number(text).map(NodeId::new)
+}
+
+pub(super) fn member(field: &FieldSpec, value: RawField<'_>) -> Result<NodeId, Problem> {
+    node(&value.text(field.name())?).ok_or_else(Problem::no_such_member)
+}
+
+/// Labels or taints.
+pub(super) fn tags(field: &FieldSpec, value: RawField<'_>) -> Result<Tags, Problem> {
+    let tags = Tags::from_text(&pairs_as_text(field, value)?);
+    tags.map_err(|why| Problem::bad_value(field.name(), format!("{why}. Example: team=db")))
+}
+
+pub(super) fn selector(field: &FieldSpec, value: RawField<'_>) -> Result<Selector, Problem> {
+    let selector = Selector::parse(&pairs_as_text(field, value)?);
+    selector.map_err(|why| Problem::bad_value(field.name(), why.to_string()))
+}
+
+/// The selector of a list with the fields `selector` and `reserved`. Released programs expect no
+/// locks of limits and work queues, so a request has to ask for them.
+pub(crate) fn selection(selector: Option<&Selector>, reserved: Option<bool>) -> Option<Selector> {
+    match reserved {
+        Some(true) => including_reserved(selector),
+        Some(false) | None => selector.cloned(),
+    }
+}
+
+/// A text, or the text form of pairs in JSON.
+fn pairs_as_text<'a>(field: &FieldSpec, value: RawField<'a>) -> Result<Cow<'a, str>, Problem> {
+    let is_empty = |Members(members)| members.is_empty();
+    match value.structured() {
+        Some(json) if serde_json::from_str(json.get()).is_ok_and(is_empty) => Ok("{}".into()),
+        Some(json) => Ok(keys::of_pairs(field.name(), json)?.to_string().into()),
+        None => value.text(field.name()),
+    }
+}
+
+/// The warning for a permission that probably matches none of the locks that were meant.
+pub(super) fn right_warning(name: &str, value: &RawField<'_>) -> Option<String> {
+    let right = (name == "right").then(|| value.as_text())??;
+    let (_, locks) = right.trim().split_once(' ')?;
+    locks_doubt(locks.trim()).map(String::from)
+}
+
+pub(super) fn address(text: &str) -> Result<String, String> {
+    let address = Address::parse(text).map(String::from);
+    address.map_err(|error| format!("{error}: expected HOST:PORT, such as 127.0.0.1:7600"))
+}
+
+/// How a request wants to share a lock: a mode, or some permits of a capacity.
+pub(crate) type Sharing = (Option<Mode>, Option<u32>, Option<u32>);
+
+/// The mode of a lock. The default is exclusive.
+pub(crate) fn mode_of(sharing: Sharing) -> Result<Mode, Problem> {
+    match sharing {
+        (mode, None, None) => Ok(mode.unwrap_or(Mode::Exclusive)),
+        (None, Some(n), Some(capacity)) if n <= capacity => Ok(Mode::Permits { n, capacity }),
+        (None, Some(n), Some(capacity)) => {
+            let detail = format!("{n} of a capacity of {capacity}");
+            Err(Problem::bad_value("permits", detail))
+        }
+        (None, None, Some(_)) => Err(Problem::missing(
+            "permits",
+            "`capacity` needs `permits`: the number to take",
+        )),
+        (None, Some(_), None) => Err(Problem::missing(
+            "capacity",
+            "`permits` needs `capacity`: the number that the lock has",
+        )),
+        (Some(_), _, _) => {
+            let detail = "give a mode or permits, not both";
+            Err(Problem::bad_value("mode", detail))
+        }
+    }
+}

@@ -1,0 +1,381 @@
+//! Error documents (RFC 9457), with the codes of all protocols.
+
+use crate::response::document::{BlockerBody, PROBLEM, document, documents};
+use crate::response::limit_bodies::LimitFullBody;
+use crate::transport::body::Response;
+use http::{HeaderValue, StatusCode, header};
+use std::borrow::Cow;
+use tenure_core::base::ids::{Slot, TraceId};
+use tenure_core::node::output::Failure;
+use tenure_core::protocol::answer::{Blocker, LimitFull, Refusal};
+use tenure_core::wire::codes::{self, Code};
+
+/// The value of `Retry-After`, in seconds.
+const RETRY_AFTER_S: u16 = 1;
+
+/// What a request is answered.
+pub(crate) type Answered = Result<Response, Problem>;
+
+/// Why a request does not get its normal answer.
+#[derive(Debug)]
+pub(crate) enum Problem {
+    /// It was refused, or failed.
+    Said(Box<Document>),
+    /// It was only to be explained, and this is the dry run.
+    Explained(Box<Response>),
+}
+
+#[derive(Debug)]
+pub(crate) struct Document {
+    pub(crate) code: Code,
+    status: StatusCode,
+    detail: Cow<'static, str>,
+    field: Option<Cow<'static, str>>,
+    holders: Vec<Blocker>,
+    position: Option<u64>,
+    /// The capacity of the lock, if the claim names another one.
+    capacity: Option<u32>,
+    limit: Option<LimitFull>,
+    gate: Option<u64>,
+    version: Option<String>,
+    slot: Option<Slot>,
+    allow: Option<HeaderValue>,
+    warnings: Vec<String>,
+}
+
+documents! {
+    /// The description of an error (RFC 9457).
+    struct ProblemBody<'a> of(error: &'a Document, request: Option<TraceId>) {
+        r#type: String = format!("urn:tenure:problem:{}", error.code.name),
+        title: String = error.code.name.replace('-', " "),
+        status: u16 = error.status.as_u16(),
+        /// The error, for people.
+        detail: &'a str = &error.detail,
+        /// The error, for programs. The codes are the same in all protocols.
+        #[schemars(extend("enum" = codes::ALL.iter().map(|code| code.name).collect::<Vec<_>>()))]
+        code: &'static str = error.code.name,
+        /// Whether the same request may succeed later.
+        retryable: bool = error.code.retryable,
+        /// Whether anything changed. `unknown`: a retry with the same `Idempotency-Key` tells.
+        #[schemars(extend("enum" = ["not_applied", "unknown", "applied"]))]
+        outcome: &'static str = error.code.outcome.name(),
+        /// The parameter, header or part of the request that is wrong.
+        field?: Option<&'a str> = error.field.as_deref(),
+        limit?: Option<LimitFullBody<'a>> = error.limit.as_ref().map(LimitFullBody::of),
+        /// The holders that block the request.
+        holders?: Vec<BlockerBody<'a>> = error.holders.iter().map(BlockerBody::of).collect(),
+        /// The last known position in the queue.
+        position?: Option<u64> = error.position,
+        capacity?: Option<u32> = error.capacity,
+        gate?: Option<u64> = error.gate,
+        version?: Option<&'a str> = error.version.as_deref(),
+        /// The value of `Sent-After` with which a `late` request is repeated.
+        sent_after?: Option<u64> = error.slot.filter(|_| error.code == codes::LATE).map(Slot::get),
+        retry_after_ms?: Option<u64> =
+            error.is_worth_a_wait().then_some(u64::from(RETRY_AFTER_S) * 1_000),
+        /// The ID of the failed request in the log.
+        request?: Option<String> = request.map(|request| request.to_string()),
+        /// Warnings about the request.
+        warnings?: Vec<&'a str> = error.warnings.iter().map(String::as_str).collect(),
+    }
+}
+
+/// The HTTP status of a code. A held lock is 423 and never 408, because proxies retry that by
+/// themselves. A full limit is 423 too: after 429 clients repeat a request with its key, and would get
+/// the same refusal again.
+pub(crate) fn status_of(code: Code) -> StatusCode {
+    match code {
+        codes::HELD | codes::WAIT_TIMEOUT | codes::LIMITED => StatusCode::LOCKED,
+        codes::CANCELLED
+        | codes::NOT_HELD
+        | codes::OVER
+        | codes::NOT_LEASED
+        | codes::IDENTIFIER_IN_USE
+        | codes::FORGOTTEN
+        | codes::REQUEST_ID_REUSED
+        | codes::CONFIG_MOVED
+        | codes::CONFIG_UNFIT
+        | codes::HAS_CAPACITY
+        | codes::NO_PERMITS
+        | codes::NOT_COVERED
+        | codes::ENTERED
+        | codes::CONVERTING
+        | codes::REVOKED
+        | codes::TAINTED
+        | codes::ZONE_CLOSED
+        | codes::UPGRADE_DEADLOCK
+        | codes::DEADLOCK
+        | codes::INVITATION_USED
+        | codes::LIMIT_CONFLICT
+        | codes::ITEM_TAKEN
+        | codes::WRONG_CLUSTER => StatusCode::CONFLICT,
+        codes::NO_SUCH_TICKET
+        | codes::NO_SUCH_SESSION
+        | codes::NO_SUCH_LIMIT
+        | codes::NO_SUCH_ITEM
+        | codes::NO_ITEM
+        | codes::UNKNOWN_ZONE
+        | codes::NOT_FOUND => StatusCode::NOT_FOUND,
+        codes::SESSION_GONE | codes::INVITATION_OVER => StatusCode::GONE,
+        codes::SESSION_BUSY
+        | codes::QUOTA
+        | codes::BUSY
+        | codes::TOO_FAST
+        | codes::SEARCH_LIMIT => StatusCode::TOO_MANY_REQUESTS,
+        codes::NO_QUORUM | codes::DISK_FULL | codes::NOT_READY => StatusCode::SERVICE_UNAVAILABLE,
+        codes::UNAUTHENTICATED => StatusCode::UNAUTHORIZED,
+        codes::BAD_PROOF | codes::UNPROVED_SESSION | codes::NOT_INVITED | codes::FORBIDDEN => {
+            StatusCode::FORBIDDEN
+        }
+        codes::FENCE_MISMATCH
+        | codes::FENCE_CHANGED
+        | codes::VERSION_MOVED
+        | codes::LATE
+        | codes::FENCE_BEHIND => StatusCode::PRECONDITION_FAILED,
+        codes::METHOD_NOT_ALLOWED => StatusCode::METHOD_NOT_ALLOWED,
+        codes::UNSUPPORTED_MEDIA_TYPE => StatusCode::UNSUPPORTED_MEDIA_TYPE,
+        codes::TOO_LONG => StatusCode::PAYLOAD_TOO_LARGE,
+        codes::INVALID_COMMAND_BODY
+        | codes::INVALID
+        | codes::INVALID_COMMAND
+        | codes::BAD_STREAM
+        | codes::MISSING
+        | codes::BAD_VALUE
+        | codes::UNSUPPORTED
+        | codes::UNKNOWN_FIELD => StatusCode::BAD_REQUEST,
+        // `OUTCOME_UNKNOWN`, and new codes without a line here. This status makes the fewest
+        // promises. It is never 502 or 504, because proxies and libraries retry those by
+        // themselves.
+        _ => StatusCode::INTERNAL_SERVER_ERROR,
+    }
+}
+
+/// Escapes line ends and other control characters. A message may repeat a part of the request, and
+/// clients print it.
+fn on_one_line(text: Cow<'static, str>) -> Cow<'static, str> {
+    if !text.contains(char::is_control) {
+        return text;
+    }
+    let visible = |letter: char| match letter.is_control() {
+        true => letter.escape_default().collect(),
+        false => String::from(letter),
+    };
+    text.chars().map(visible).collect::<String>().into()
+}
+
+impl Document {
+    fn new(code: Code, detail: impl Into<Cow<'static, str>>) -> Box<Self> {
+        Box::new(Self {
+            code,
+            status: status_of(code),
+            detail: on_one_line(detail.into()),
+            field: None,
+            holders: Vec::new(),
+            position: None,
+            capacity: None,
+            limit: None,
+            gate: None,
+            version: None,
+            slot: None,
+            allow: None,
+            warnings: Vec::new(),
+        })
+    }
+
+    fn is_worth_a_wait(&self) -> bool {
+        self.status == StatusCode::TOO_MANY_REQUESTS
+            || self.status == StatusCode::SERVICE_UNAVAILABLE
+    }
+
+    /// Whether the cause is the server, and not the request or the lock.
+    pub(crate) fn is_failure(&self) -> bool {
+        self.code == codes::BUSY || self.status.is_server_error()
+    }
+
+    /// The response, for a request with this ID in the log.
+    pub(crate) fn response(&self, request: Option<TraceId>) -> Response {
+        let body = ProblemBody::of(self, request);
+        let mut response = document(self.status, PROBLEM, self.slot, &body);
+        let headers = response.headers_mut();
+        if self.is_worth_a_wait() {
+            headers.insert(header::RETRY_AFTER, RETRY_AFTER_S.into());
+        }
+        if self.status == StatusCode::UNAUTHORIZED {
+            headers.insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
+        }
+        if let Some(allow) = &self.allow {
+            headers.insert(header::ALLOW, allow.clone());
+        }
+        response
+    }
+}
+
+impl Problem {
+    pub(crate) fn new(code: Code, detail: impl Into<Cow<'static, str>>) -> Self {
+        Self::Said(Document::new(code, detail))
+    }
+
+    /// The log refused the request at `slot`. `position` is the last known one in the queue.
+    pub(crate) fn refused(refusal: Refusal, position: Option<u64>, slot: Slot) -> Self {
+        let code = codes::of_refusal(&refusal);
+        let mut document = Document::new(code, refusal.to_string());
+        document.slot = Some(slot);
+        match &refusal {
+            Refusal::HasCapacity { capacity } => document.capacity = Some(*capacity),
+            Refusal::Limited { limit, .. } => document.limit = Some((**limit).clone()),
+            Refusal::FenceBehind { gate } => document.gate = Some(gate.get()),
+            Refusal::VersionMoved { now } => document.version = Some(now.to_string()),
+            _ => {}
+        }
+        if let Refusal::Held { .. } | Refusal::WaitTimeout { .. } = refusal {
+            document.position = position;
+        }
+        document.holders = refusal.into_holders();
+        Self::Said(document)
+    }
+
+    /// The log gave no answer.
+    pub(crate) fn failed(failure: &Failure) -> Self {
+        let mut document = Document::new(codes::of_failure(failure), failure.to_string());
+        if let Failure::Late { slot } = failure {
+            document.slot = Some(*slot);
+        }
+        Self::Said(document)
+    }
+
+    /// The response, without the ID of the request.
+    pub(crate) fn into_response(self) -> Response {
+        match self {
+            Self::Said(document) => document.response(None),
+            Self::Explained(answer) => *answer,
+        }
+    }
+
+    /// The same problem, with warnings about the request.
+    pub(crate) fn with_warnings(mut self, warnings: Vec<String>) -> Self {
+        if let Self::Said(document) = &mut self {
+            document.warnings.extend(warnings);
+        }
+        self
+    }
+
+    /// Whether it has this code.
+    pub(crate) fn is(&self, code: Code) -> bool {
+        matches!(self, Self::Said(document) if document.code == code)
+    }
+
+    /// The error, for people.
+    pub(crate) fn detail(&self) -> &str {
+        match self {
+            Self::Said(document) => &document.detail,
+            Self::Explained(_) => "",
+        }
+    }
+
+    /// A parameter, field or header has an invalid value.
+    pub(crate) fn bad_value(
+        field: impl Into<Cow<'static, str>>,
+        detail: impl Into<Cow<'static, str>>,
+    ) -> Self {
+        Self::of_field(codes::BAD_VALUE, field, detail)
+    }
+
+    /// A parameter, field or header is missing.
+    pub(crate) fn missing(field: &'static str, detail: &'static str) -> Self {
+        Self::of_field(codes::MISSING, field, detail)
+    }
+
+    /// The request does not accept this parameter or field. `known` are those that it accepts.
+    pub(crate) fn unknown_field(field: &str, known: &[&str]) -> Self {
+        let detail = match known {
+            [] => "this request takes no parameters".to_owned(),
+            known => format!("this request takes {}", known.join(", ")),
+        };
+        Self::of_field(codes::UNKNOWN_FIELD, shortened(field), detail)
+    }
+
+    /// A parameter or field was given twice.
+    pub(crate) fn twice(field: &'static str) -> Self {
+        Self::of_field(codes::BAD_VALUE, field, "it was given twice")
+    }
+
+    /// An error about one parameter, field or header.
+    pub(crate) fn of_field(
+        code: Code,
+        field: impl Into<Cow<'static, str>>,
+        detail: impl Into<Cow<'static, str>>,
+    ) -> Self {
+        let mut document = Document::new(code, detail);
+        document.field = Some(field.into());
+        Self::Said(document)
+    }
+
+    /// A part of the request is too long.
+    pub(crate) fn too_long(status: StatusCode, part: &'static str, detail: String) -> Self {
+        let mut document = Document::new(codes::TOO_LONG, detail);
+        document.field = Some(part.into());
+        document.status = status;
+        Self::Said(document)
+    }
+
+    /// There is nothing at this address.
+    pub(crate) fn not_found(detail: impl Into<Cow<'static, str>>) -> Self {
+        Self::new(codes::NOT_FOUND, detail)
+    }
+
+    pub(crate) fn no_such_member() -> Self {
+        Self::not_found("there is no such member")
+    }
+
+    /// No zone has this name.
+    pub(crate) fn unknown_zone(name: &str) -> Self {
+        let detail = format!("there is no zone {}", shortened(name));
+        Self::of_field(codes::UNKNOWN_ZONE, "zone", detail)
+    }
+
+    /// The address does not support this method, but those in `allow`.
+    pub(crate) fn method_not_allowed(allow: &str) -> Self {
+        let detail = format!("this address supports {allow}");
+        let mut document = Document::new(codes::METHOD_NOT_ALLOWED, detail);
+        document.allow = HeaderValue::from_str(allow).ok();
+        Self::Said(document)
+    }
+
+    /// The client proved nothing at a port with TLS.
+    pub(crate) fn unauthenticated() -> Self {
+        // The text of the native protocol is shorter: a golden vector fixes it, and `tenure` itself
+        // names `tenure login`.
+        let detail = "not authenticated: send an API key or a client certificate; `tenure login` stores an API key, also \
+                      for curl; an operator who can read the token key adds --root DIR, the data directory";
+        Self::new(codes::UNAUTHENTICATED, detail.to_owned())
+    }
+
+    /// The invitation has expired.
+    pub(crate) fn invitation_over() -> Self {
+        let detail = "the invitation has expired: ask for another one";
+        Self::of_field(codes::INVITATION_OVER, "secret", detail)
+    }
+
+    /// `field` names another fence than the token, or than the rest of the request.
+    pub(crate) fn fence_mismatch(field: &'static str) -> Self {
+        let detail = format!("{field} names another fence than the rest of the request");
+        Self::of_field(codes::FENCE_MISMATCH, field, detail)
+    }
+}
+
+/// Refuses a request whose `field` is wrong, or does not fit the other fields.
+pub(crate) fn refuse_if(
+    is_wrong: bool,
+    field: &'static str,
+    detail: &'static str,
+) -> Result<(), Problem> {
+    match is_wrong {
+        true => Err(Problem::bad_value(field, detail)),
+        false => Ok(()),
+    }
+}
+
+/// Text of a client for an answer, shortened to a useful length.
+fn shortened(text: &str) -> String {
+    text.chars().take(64).collect()
+}

@@ -1,0 +1,184 @@
+//! Pages of events that listeners share: those with the same query and position get the same page.
+
+use crate::response::memory_limit::Buffered;
+use crate::response::memory_limit::Reservation;
+use crate::transport::send_guard::guarded_bytes;
+use bytes::Bytes;
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use tenure_core::base::ids::ZoneId;
+use tenure_core::base::time::HostTime;
+use tenure_core::config::Identity;
+use tenure_core::query::{EventId, EventQuery};
+use tenure_rt::sync::OnceCell;
+use tenure_rt::{clock, lock};
+
+/// The maximum number of pages that are kept while listeners wait for them or read them.
+const KEPT: usize = 64;
+/// How long a page can be shared. It contains the ages of its events, so later listeners get a new
+/// one.
+const FRESH: Duration = Duration::from_secs(1);
+
+/// The client and the zone. Other clients may see other locks.
+pub(crate) type ViewerKey = (Identity, ZoneId);
+
+#[derive(Default)]
+pub(crate) struct Pages(Mutex<VecDeque<SharedPage>>);
+
+struct SharedPage {
+    of: ViewerKey,
+    from: EventQuery,
+    page: Arc<OnceCell<EventText>>,
+}
+
+/// Events as text, and the position after them.
+#[derive(Clone)]
+pub(crate) struct EventText {
+    pub(crate) text: Bytes,
+    pub(crate) upto: EventId,
+    pub(crate) told: HostTime,
+}
+
+impl Pages {
+    /// The page after `from`. If several listeners want it, one request serves them all. Returns
+    /// none if that failed; then each of the others sends its own.
+    pub(crate) async fn next(
+        &self,
+        of: &ViewerKey,
+        from: &EventQuery,
+        ask: impl Future<Output = Option<EventText>>,
+    ) -> Option<EventText> {
+        let page = self.shared(of, from);
+        let page = page.get_or_try_init(async || ask.await.ok_or(()));
+        page.await.ok().cloned()
+    }
+
+    fn shared(&self, of: &ViewerKey, from: &EventQuery) -> Arc<OnceCell<EventText>> {
+        let mut all = lock(&self.0);
+        let is_it = |known: &&SharedPage| known.of == *of && known.from == *from;
+        let known = all.iter().rev().find(is_it);
+        if let Some(known) = known.filter(|known| known.is_worth_reading()) {
+            return Arc::clone(&known.page);
+        }
+        let page = Arc::default();
+        if all.len() == KEPT {
+            all.pop_front();
+        }
+        all.push_back(SharedPage {
+            of: of.clone(),
+            from: from.clone(),
+            page: Arc::clone(&page),
+        });
+        page
+    }
+}
+
+impl SharedPage {
+    /// Whether listeners can still use this page: they wait for it, or it is new and leads to a
+    /// later position.
+    fn is_worth_reading(&self) -> bool {
+        self.page.get().is_none_or(|page| {
+            Some(page.upto) != self.from.after && clock::now().since(page.told) < FRESH
+        })
+    }
+}
+
+impl Buffered for EventText {
+    fn size(&self) -> usize {
+        self.text.len()
+    }
+
+    fn holding(self, room: Reservation) -> Self {
+        let text = guarded_bytes(self.text, room);
+        Self { text, ..self }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tenure_core::base::ids::Slot;
+    use tenure_core::config::Principal;
+    use tenure_core::query::Scope;
+
+    const LOCAL: ViewerKey = client(Principal::Local, None);
+
+    const fn client(principal: Principal, on_behalf_of: Option<Box<str>>) -> ViewerKey {
+        let identity = Identity {
+            principal,
+            on_behalf_of,
+        };
+        (identity, ZoneId::new(0))
+    }
+
+    fn from(slot: u64) -> EventQuery {
+        EventQuery {
+            of: Scope::Locks {
+                prefix: Bytes::new(),
+                selector: None,
+            },
+            after: Some(EventId::end_of(Slot::new(slot))),
+            limit: 100,
+        }
+    }
+
+    fn told(ago: Duration) -> EventText {
+        let now = clock::now().as_nanos();
+        EventText {
+            text: Bytes::new(),
+            upto: EventId::end_of(Slot::new(99)),
+            told: HostTime::from_nanos(now - u64::try_from(ago.as_nanos()).unwrap()),
+        }
+    }
+
+    /// Whether a listener that comes now gets the same page.
+    fn is_shared(pages: &Pages, from: &EventQuery, page: &Arc<OnceCell<EventText>>) -> bool {
+        Arc::ptr_eq(&pages.shared(&LOCAL, from), page)
+    }
+
+    #[test]
+    fn a_listener_that_comes_a_second_later_gets_its_own_page() {
+        for (ago, is_old) in [(Duration::ZERO, false), (FRESH, true)] {
+            let pages = Pages::default();
+            let page = pages.shared(&LOCAL, &from(7));
+            assert!(page.set(told(ago)).is_ok());
+            assert_eq!(is_shared(&pages, &from(7), &page), !is_old);
+        }
+    }
+
+    #[test]
+    fn a_user_hears_nothing_that_another_one_was_told() {
+        let pages = Pages::default();
+        let page = pages.shared(&LOCAL, &from(7));
+        let root = client(Principal::Root, None);
+        let alice = client(Principal::Local, Some("alice".into()));
+        for other in [root, alice] {
+            assert!(!Arc::ptr_eq(&pages.shared(&other, &from(7)), &page));
+        }
+    }
+
+    #[test]
+    fn the_number_of_remembered_pages_is_bounded() {
+        let pages = Pages::default();
+        let first = pages.shared(&LOCAL, &from(0));
+        let others = (1..KEPT as u64).map(|slot| pages.shared(&LOCAL, &from(slot)));
+        assert_eq!(others.count(), KEPT - 1);
+        assert!(is_shared(&pages, &from(0), &first));
+        pages.shared(&LOCAL, &from(1000));
+        assert!(!is_shared(&pages, &from(0), &first));
+        assert_eq!(pages.0.lock().unwrap().len(), KEPT);
+    }
+
+    /// The request of one listener fails because a queue is full. The others still get their page.
+    #[test]
+    fn a_failed_request_fails_no_other_listener() {
+        let ran = tenure_rt::block_on(async {
+            let (pages, from) = (Pages::default(), from(7));
+            let ask = async |answer| pages.next(&LOCAL, &from, async { answer }).await;
+            assert!(ask(None).await.is_none());
+            assert!(ask(Some(told(Duration::ZERO))).await.is_some());
+        });
+        ran.expect("there is a runtime");
+    }
+}

@@ -1,0 +1,118 @@
+//! The data that is derived from the token key. It changes when the key is rotated.
+
+use crate::request::authentication::Secure;
+use crate::response::receipt::ReceiptSigner;
+use std::sync::Arc;
+use tenure_core::node::{Second, Secrets};
+use tenure_rt::sync::watch;
+
+/// The public data that is derived from the token key, and the keys that sign receipts.
+#[derive(Clone)]
+pub struct Keyring {
+    /// The ID of the cluster in new API keys: 32 hex digits.
+    pub authority: Arc<str>,
+    /// The ID of the authority that signs. API keys that name another one end with the old token
+    /// key.
+    pub signer: Arc<str>,
+    /// Data of a cluster with TLS.
+    pub cluster: Option<Secure>,
+    /// The number of grants and sessions that may have tokens of the old key. None until all servers
+    /// compute tokens from the new one.
+    pub older: Option<usize>,
+    /// The role of the second token key, if there is one.
+    second: Option<Second>,
+    /// The keys of receipts, one for each token key. The first one signs.
+    pub(crate) notaries: Arc<[ReceiptSigner]>,
+}
+
+impl Keyring {
+    /// The data of a server with these secrets.
+    pub fn new(secrets: &Secrets, authority: Arc<str>, cluster: Option<Secure>) -> Self {
+        Self {
+            signer: Arc::clone(&authority),
+            authority,
+            cluster,
+            older: None,
+            second: secrets.second(),
+            notaries: notaries(secrets),
+        }
+    }
+
+    /// The ID of the token keys. It is the same on all servers with the same keys. During a rotation
+    /// it consists of two IDs, and the first one is that of the key that signs.
+    pub fn name(&self) -> String {
+        name(&self.notaries)
+    }
+
+    /// The last step of a rotation of the token key, if there is one.
+    pub(crate) fn rotation(&self) -> Option<&'static str> {
+        self.second.map(|second| match second {
+            Second::New => "added",
+            Second::Old => "swapped",
+        })
+    }
+
+    /// The key that signs receipts.
+    pub(crate) fn signer(&self) -> Option<&ReceiptSigner> {
+        self.notaries.first()
+    }
+}
+
+fn notaries(secrets: &Secrets) -> Arc<[ReceiptSigner]> {
+    let each = secrets.each();
+    each.map(|one| ReceiptSigner::new(one.receipt_key()))
+        .collect()
+}
+
+fn name(notaries: &[ReceiptSigner]) -> String {
+    let ids: Vec<&str> = notaries.iter().map(ReceiptSigner::key_id).collect();
+    ids.join("+")
+}
+
+/// The [`Keyring::name`] of a server with these secrets.
+pub fn name_of(secrets: &Secrets) -> String {
+    name(&notaries(secrets))
+}
+
+/// The current [`Keyring`], which each request reads anew.
+#[derive(Clone)]
+pub struct Keyrings(pub watch::Receiver<Keyring>);
+
+impl Keyrings {
+    /// The current data.
+    pub(crate) fn now(&self) -> Keyring {
+        self.0.borrow().clone()
+    }
+}
+
+impl From<Keyring> for Keyrings {
+    /// Data that never changes.
+    fn from(only: Keyring) -> Self {
+        Self(watch::channel(only).1)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Keyring, name_of};
+    use tenure_core::config::KeyHash;
+    use tenure_core::node::{Second, Secrets};
+
+    #[test]
+    fn both_keys_are_named_while_there_are_two_and_the_first_one_signs() {
+        let [old, new] = [[7; 32], [8; 32]];
+        let rotated = Secrets::new(new).accepting(Second::Old, old);
+        let keyring = Keyring::new(&rotated, "20cd".into(), None);
+        let [old, new] = [old, new].map(|key| name_of(&Secrets::new(key)));
+        assert_eq!(keyring.name(), format!("{new}+{old}"));
+        assert_eq!(keyring.signer().map(|signer| signer.key_id()), Some(&*new));
+        assert_eq!(keyring.notaries.len(), 2);
+    }
+
+    #[test]
+    fn an_api_key_tells_which_authority_it_names() {
+        let hash = KeyHash::of(format!("tnr_{}_{}", "5f0c".repeat(8), "20cd".repeat(8)));
+        assert!(hash.names(&"20cd".repeat(8)));
+        assert!(!hash.names(&"5f0c".repeat(8)));
+    }
+}

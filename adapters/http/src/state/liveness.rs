@@ -1,0 +1,47 @@
+//! Detects a node that no longer answers, so that a supervisor can restart the server.
+
+use crate::state::gateway::Gateway;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use tenure_core::base::ids::ZoneId;
+use tenure_core::base::time::HostTime;
+use tenure_core::node::input::Ask;
+use tenure_rt::{clock, lock, spawn};
+
+/// How long a node may take to answer before it counts as hanging. Even a slow disk stalls for a
+/// shorter time, and a restart would not make it faster.
+pub(crate) const HANGS_AFTER: Duration = Duration::from_secs(10);
+
+/// The state of the latest query to the node. There is one at a time.
+#[derive(Clone)]
+pub(crate) struct Pulse {
+    /// When the query without an answer was sent.
+    asked: Arc<Mutex<Option<HostTime>>>,
+    patience: Duration,
+}
+
+impl Pulse {
+    pub(crate) fn new(patience: Duration) -> Self {
+        let asked = Arc::default();
+        Self { asked, patience }
+    }
+
+    /// Whether the node has not answered for too long. This returns at once, while the query goes
+    /// on in the background.
+    pub(crate) fn is_lost(&self, gateway: &Arc<Gateway>) -> bool {
+        let now = clock::now();
+        if let Some(asked) = *lock(&self.asked) {
+            return now.since(asked) >= self.patience;
+        }
+        *lock(&self.asked) = Some(now);
+        let (pulse, gateway) = (self.clone(), Arc::clone(gateway));
+        drop(spawn(async move {
+            // This server alone answers that query, without a leader or a disk.
+            let answer = gateway.insist(Ask::Servers, ZoneId::new(0)).await;
+            if answer.is_ok() {
+                *lock(&pulse.asked) = None;
+            }
+        }));
+        false
+    }
+}

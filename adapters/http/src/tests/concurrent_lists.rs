@@ -1,0 +1,70 @@
+//! Many lists at once.
+
+use super::test_server::{World, bytes_of, test};
+use crate::response::memory_limit::ZONE_BYTES_MAX;
+use crate::transport::body::Body;
+use http::Request;
+use http_body_util::BodyExt;
+use hyper::body::Body as _;
+use std::sync::Arc;
+use tenure_rt::spawn;
+
+/// They take several rounds, each of which congests the gateway.
+#[test]
+fn a_thousand_lists_at_once_are_all_answered() {
+    test(async {
+        let world = Arc::new(World::real().await);
+        world.post("/v1/locks/a").await;
+        let lists = (0..1000).map(|_| {
+            let world = Arc::clone(&world);
+            spawn(async move { world.get("/v1/locks").await.json() })
+        });
+        for list in lists.collect::<Vec<_>>() {
+            let page = list.await.expect("it does not panic");
+            assert_eq!(page["locks"].as_array().map(Vec::len), Some(1), "{page}");
+        }
+    });
+}
+
+#[test]
+fn large_answers_wait_while_too_many_are_unread() {
+    test(async {
+        let world = Arc::new(World::real().await);
+        for lock in 0..90 {
+            let taken = world.post(&format!("/v1/locks/{lock:01000}")).await;
+            assert_eq!(taken.status, 200);
+        }
+        let begin = |address: &'static str, accept: &'static str| {
+            let request = Request::get(address).header("accept", accept);
+            let request = request.body(Body::empty()).expect("it is a request");
+            let world = Arc::clone(&world);
+            spawn(async move { world.begin(request).await.into_body() })
+        };
+        let list = || begin("/v1/locks?stale=true", "application/json");
+        // Each answer has more than 90,000 bytes. The last of these leaves no room for one.
+        let (mut unread, mut room) = (Vec::new(), ZONE_BYTES_MAX as u64);
+        while room >= 90_000 {
+            let address = match room {
+                150_000.. => "/v1/locks?stale=true",
+                _ => "/v1/locks?stale=true&limit=30",
+            };
+            let body = begin(address, "application/json").await;
+            let body = body.expect("it does not panic");
+            room -= body.size_hint().exact().expect("its length is known");
+            unread.push(body);
+        }
+        let (page, stream) = (list(), begin("/v1/events?since=0", "text/event-stream"));
+        // Changes and small answers do not wait, and the large ones are built after them.
+        for lock in ["/v1/locks/first", "/v1/locks/second", "/v1/locks/third"] {
+            assert_eq!(world.post(lock).await.status, 200);
+            assert_eq!(world.get(lock).await.status, 200);
+        }
+        drop(unread);
+        let page = bytes_of(page.await.expect("it does not panic")).await;
+        let frame = stream.await.expect("it does not panic").frame().await;
+        let frame = frame.expect("it begins").expect("it is in memory");
+        for bytes in [page, frame.into_data().expect("it is data")] {
+            assert!(String::from_utf8_lossy(&bytes).contains("third"));
+        }
+    });
+}

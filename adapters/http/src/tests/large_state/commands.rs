@@ -1,0 +1,510 @@
+//! All commands of the native protocol. Those of a crowd concern different records where that matters.
+
+use super::CROWD;
+use super::Cost::{self, AllOverrides, Point, Sliced};
+use super::rig::tag_of;
+use super::state::{
+    LONG_MS, Large, answer, claim, claim_of, keep_alive_as_user, key, limited, open_session, proof,
+    push, request, request_as, session, set_limit, taint, ticket,
+};
+use bytes::{Bytes, BytesMut};
+use std::collections::BTreeSet;
+use tenure_core::base::ids::{Fence, RequestId, Tag};
+use tenure_core::base::limits::DISMISSALS_MAX;
+use tenure_core::config::{Access, Change};
+use tenure_core::machine::OlderCount;
+use tenure_core::node::input::{Ask, Proof, Query, Request, Verify, Watch, Watched};
+use tenure_core::node::output::Reply;
+use tenure_core::protocol::answer::{Answer, Refusal};
+use tenure_core::protocol::command::{Cause, Client, Force, Kill, Mode};
+use tenure_core::protocol::key::{Key, path_prefix};
+use tenure_core::protocol::lock_set::Parts;
+use tenure_core::query::{
+    ChannelOrder, EventId, EventQuery, ItemQuery, LimitQuery, Listing, Order, Paging, Scope,
+    Selector,
+};
+use tenure_core::wire::client::ClientConnection;
+use tenure_core::wire::client::opcodes::{self, CommandRole};
+
+/// The commands that a connection answers without the node.
+const OF_CONNECTIONS: [u16; 3] = [opcodes::HELLO, opcodes::PING, opcodes::RESET];
+
+/// Sends each command so many times at once.
+struct Sender<'a> {
+    large: &'a mut Large,
+    count: usize,
+    /// The numbers of the commands that were sent.
+    sent: BTreeSet<u16>,
+}
+
+pub(super) fn send_all(large: &mut Large) {
+    for count in [1, CROWD] {
+        let sent = OF_CONNECTIONS.into();
+        let mut sender = Sender { large, count, sent };
+        sender.grants();
+        sender.waiters();
+        sender.sessions();
+        sender.limits();
+        sender.items();
+        sender.takes();
+        sender.reads();
+        sender.lists();
+        sender.watches();
+        for (number, name, role) in opcodes::ALL {
+            let is_missing = *role == CommandRole::Execute && !sender.sent.contains(number);
+            assert!(!is_missing, "send {name} in this test");
+        }
+    }
+    read_as_host(large);
+}
+
+/// What the host reads for `/metrics`, and after a change of the token key.
+fn read_as_host(large: &mut Large) {
+    let rig = &mut large.rig;
+    let now = (rig.machine().applied(), rig.machine().stamp());
+    let sample = rig.read(|it| {
+        (
+            it.most_contended(10).len(),
+            it.largest_queues(100, now.1).len(),
+        )
+    });
+    assert_eq!(sample, (10, 100));
+    let mut count = OlderCount::new(now);
+    let older = (0..).find_map(|_| rig.read(|machine| count.resume(machine)));
+    assert_eq!(
+        older,
+        Some(rig.machine().grants_len() + rig.machine().sessions_len())
+    );
+    rig.check("the host's reads", Sliced, 1);
+}
+
+/// The commands that end large parts of the state.
+pub(super) fn end_all(large: &mut Large) {
+    let (rig, (session, _)) = (&mut large.rig, large.session);
+    rig.fill(1, |_| Ask::RemoveLimit {
+        name: "repo".into(),
+    });
+    rig.check("remove a limit with many overrides", AllOverrides, 1);
+    let before = rig.machine().tickets_len();
+    rig.fill(1, |_| force(&large.busy, None));
+    rig.check("force a lock that many readers wait for", Sliced, 1);
+    // A route has cancelled one of them.
+    assert_eq!(before - rig.machine().tickets_len(), super::WAITERS / 2 - 1);
+    let before = rig.machine().locks_len();
+    let cause = cause();
+    let kill = request_as("ops", Ask::Kill(Kill { session, cause }));
+    rig.ask(vec![kill; CROWD]);
+    rig.check("kill a large session with limited rights", Sliced, CROWD);
+    assert_eq!(rig.machine().locks_len(), before - super::LOCKS / 10);
+    let (name, access) = ("default".into(), Access::Frozen);
+    rig.configure(&Change::Access { name, access });
+    rig.check("freeze the zone", Sliced, 1);
+    end_waits(large);
+}
+
+/// A user with many waiting claims is removed, and the other waiters disconnect.
+fn end_waits(large: &mut Large) {
+    let rig = &mut large.rig;
+    let before = rig.machine().tickets_len();
+    rig.configure(&Change::RemoveUser("batch".into()));
+    rig.check("remove a user with many waiting claims", Sliced, 1);
+    assert_eq!(before - rig.machine().tickets_len(), super::WAITERS / 4);
+    let tags = Vec::from_iter(large.batch.clone().map(tag_of));
+    let replies = rig.replies_to(&tags);
+    assert!(replies.iter().all(|it| matches!(it, Reply::Failed(_))));
+    let before = rig.machine().tickets_len();
+    let commands = rig.disconnect_all(large.limited.clone());
+    assert!(commands <= DISMISSALS_MAX, "{commands} reports at once");
+    rig.check("many waiters disconnect", Sliced, CROWD);
+    assert_eq!(before - rig.machine().tickets_len(), super::WAITERS / 4);
+}
+
+fn cause() -> Cause {
+    let (by, reason) = (String::new(), "a test".into());
+    Cause { by, reason }
+}
+
+fn force(of: &Proof, after_ms: Option<u64>) -> Ask {
+    Ask::Force(Force {
+        key: of.key.clone(),
+        fence: of.fence,
+        after_ms,
+        cause: cause(),
+    })
+}
+
+fn selector(text: &str) -> Option<Selector> {
+    Some(Selector::parse(text).expect("it is a selector"))
+}
+
+fn explain(ask: Ask) -> Ask {
+    let (ask, is_stale) = (Box::new(ask), false);
+    Ask::Explain { ask, is_stale }
+}
+
+/// A worker that may have none of the channels of the large state.
+fn take(order: ChannelOrder, wait_ms: u64) -> Ask {
+    let parts = Parts::next_item("jobs", selector("host != \"down\"").as_ref(), order);
+    claim_of(parts.expect("it is a queue"), wait_ms)
+}
+
+fn events(of: Scope, after: Option<EventId>) -> EventQuery {
+    let limit = 100;
+    EventQuery { of, after, limit }
+}
+
+fn rare_locks() -> Scope {
+    let (prefix, selector) = (Bytes::new(), selector("rare = any"));
+    Scope::Locks { prefix, selector }
+}
+
+const fn has_failed(reply: &Reply) -> bool {
+    matches!(
+        reply,
+        Reply::Failed(_)
+            | Reply::Decided {
+                answer: Answer::Refused(_),
+                ..
+            }
+            | Reply::Limits { page: Err(_), .. }
+            | Reply::SessionContents {
+                contents: Err(_),
+                ..
+            }
+    )
+}
+
+impl Sender<'_> {
+    /// The requests, whose command counts as sent.
+    fn requests(&mut self, ask: impl Fn(usize) -> Ask) -> Vec<Request> {
+        let (mut bytes, id) = (BytesMut::new(), RequestId::new(1));
+        ClientConnection::default().ask(id, &Client::None, &ask(0), &mut bytes);
+        let number = bytes.last_chunk().expect("a request ends with its command");
+        self.sent.insert(u16::from_be_bytes(*number));
+        (0..self.count).map(ask).map(request).collect()
+    }
+
+    /// Sends requests that concern a few records each, and must succeed.
+    fn ask(&mut self, name: &str, ask: impl Fn(usize) -> Ask) -> Vec<Reply> {
+        let requests = self.requests(ask);
+        self.ask_by(name, requests)
+    }
+
+    fn ask_by(&mut self, name: &str, requests: Vec<Request>) -> Vec<Reply> {
+        let replies = self.large.rig.ask(requests);
+        let failed = replies.iter().find(|reply| has_failed(reply));
+        assert_eq!(failed, None, "{name}");
+        self.large.rig.check(name, Point, self.count);
+        replies
+    }
+
+    /// Sends requests that may take long. A single one must succeed, and a crowd goes away.
+    fn search(&mut self, name: &str, cost: Cost, ask: impl Fn(usize) -> Ask) {
+        let requests = self.requests(ask);
+        if self.count == 1 {
+            let replies = self.large.rig.ask(requests);
+            assert!(!has_failed(&replies[0]), "{name}: {replies:?}");
+        } else {
+            self.large.rig.send_briefly(requests);
+        }
+        self.large.rig.check(name, cost, self.count);
+    }
+
+    /// Sends requests that stay open.
+    fn open(&mut self, name: &str, cost: Cost, ask: impl Fn(usize) -> Ask) -> Vec<Tag> {
+        let requests = self.requests(ask);
+        let tags = self.large.rig.send(requests);
+        self.large.rig.check(name, cost, self.count);
+        tags
+    }
+
+    fn acquire(&mut self, prefix: &str, mode: Mode) -> Vec<Proof> {
+        let count = self.count;
+        let replies = self.ask("acquire", |n| {
+            claim(&format!("{prefix}/{count}/{n}"), mode, 0)
+        });
+        replies.iter().map(proof).collect()
+    }
+
+    fn grants(&mut self) {
+        let held = self.acquire("new", Mode::Exclusive);
+        let (key, fence) = (|n: usize| held[n].key.clone(), |n: usize| held[n].fence);
+        self.ask("renew", |n| Ask::Renew {
+            proof: held[n].clone(),
+            ttl_ms: None,
+        });
+        self.ask("verify", |n| {
+            Ask::Read(Query::Verify(Verify::fence(key(n), fence(n))))
+        });
+        self.ask("write", |n| taint(key(n)));
+        self.ask("pass", |n| Ask::Pass {
+            key: key(n),
+            fence: Some(fence(n)),
+        });
+        let shared = |n| Parts::one(key(n), Mode::Shared);
+        self.ask("convert", |n| {
+            Ask::Convert(held[n].clone().convert(shared(n), 0))
+        });
+        self.ask("release", |n| Ask::release(held[n].clone()));
+        let held = self.acquire("permits", Mode::Permits { n: 1, capacity: 2 });
+        self.ask("resize", |n| Ask::Resize {
+            key: held[n].key.clone(),
+            capacity: 3,
+        });
+        self.ask("revoke", |n| force(&held[n], Some(LONG_MS)));
+        self.ask("force", |n| force(&held[n], None));
+        let count = self.count;
+        let keyed = |n: usize| Request {
+            client: Client::Key(RequestId::new((count + n) as u128)),
+            ..request(claim(&format!("keyed/{count}/{n}"), Mode::Exclusive, 0))
+        };
+        self.ask_by("acquire with a key", (0..count).map(keyed).collect());
+    }
+
+    fn waiters(&mut self) {
+        let waits = |_| claim("busy", Mode::Exclusive, LONG_MS);
+        self.ask("explain a wait", |n| explain(waits(n)));
+        let queued = self.ask("wait in a long queue", waits);
+        self.ask("cancel", |n| Ask::Cancel {
+            ticket: ticket(&queued[n]),
+        });
+        let tags = self.open("wait in a long queue", Point, waits);
+        self.large.rig.disconnect(&tags);
+        self.large
+            .rig
+            .check("a waiter goes away", Point, self.count);
+        let held = self.acquire("given", Mode::Exclusive);
+        let waits = |n: usize| claim_of(Parts::one(held[n].key.clone(), Mode::Exclusive), LONG_MS);
+        let queued = self.ask("wait", waits);
+        self.ask("transfer", |n| Ask::Transfer {
+            proof: held[n].clone(),
+            to: ticket(&queued[n]),
+        });
+    }
+
+    fn sessions(&mut self) {
+        let (id, secret) = self.large.session;
+        self.ask("resume", |_| Ask::Resume {
+            session: id,
+            secret,
+        });
+        self.ask("keep a large session alive", |_| Ask::KeepAlive {
+            session: id,
+        });
+        let as_user = vec![keep_alive_as_user(id); self.count];
+        self.ask_by("keep a large session alive with limited rights", as_user);
+        for after in [0, u64::MAX >> 2].map(Fence::new) {
+            let query = Query::SessionContents { session: id, after };
+            self.search("the locks of a session", Sliced, |_| {
+                Ask::Read(query.clone())
+            });
+        }
+        let opened = self.ask("open a session", |n| open_session(format!("new-{n}")));
+        self.ask("close a session", |n| Ask::CloseSession {
+            session: session(&opened[n]).0,
+        });
+        let opened = self.ask("open a session", |n| open_session(format!("new-{n}")));
+        let kill = |n: usize| Kill {
+            session: session(&opened[n]).0,
+            cause: cause(),
+        };
+        self.ask("kill a session", |n| Ask::Kill(kill(n)));
+    }
+
+    fn limits(&mut self) {
+        let count = self.count;
+        let held = self.ask("take a permit", |n| {
+            limited(&format!("tenant={}u32", count + n), 0)
+        });
+        self.ask("release a permit", |n| Ask::release(proof(&held[n])));
+        let queued = self.ask("wait behind a limit", |_| limited("tenant=1u8", LONG_MS));
+        self.ask("cancel behind a limit", |n| Ask::Cancel {
+            ticket: ticket(&queued[n]),
+        });
+        let set = |name: &str, n| set_limit(format!("{name}{n}"), &format!("x={n}u32"));
+        self.search("set a limit", Sliced, |n| set("new", n));
+        self.search("set an override", Sliced, |n| set("tenant/", n));
+        self.search("remove a limit", Sliced, |n| Ask::RemoveLimit {
+            name: format!("new{n}"),
+        });
+    }
+
+    fn items(&mut self) {
+        let queue = Key::channel("small", None).expect("it is a queue");
+        let take = |_| {
+            let parts = Parts::next_item("small", None, ChannelOrder::Oldest);
+            claim_of(parts.expect("it is a queue"), 0)
+        };
+        let pushed = self.ask("push", |n| push("small", &format!("n={n}u32")));
+        let item_of = |reply: &Reply| match answer(reply) {
+            Answer::Pushed { item, .. } => *item,
+            other => panic!("no item: {other:?}"),
+        };
+        let taken = self.ask("take", take);
+        self.ask("fail", |n| Ask::FailAttempt {
+            proof: proof(&taken[n]),
+        });
+        self.ask("retry", |n| Ask::RetryItem {
+            queue: queue.clone(),
+            item: item_of(&pushed[n]),
+        });
+        self.ask("drop", |n| Ask::DropItem {
+            queue: queue.clone(),
+            item: item_of(&pushed[n]),
+        });
+        let pushed = self.ask("push", |n| push("small", &format!("n={n}u32")));
+        let taken = self.ask("take", take);
+        self.ask("fail", |n| Ask::FailAttempt {
+            proof: proof(&taken[n]),
+        });
+        self.ask("drop failed", |n| Ask::DropFailedItem {
+            queue: queue.clone(),
+            item: item_of(&pushed[n]),
+        });
+        self.ask("push", |n| push("small", &format!("n={n}u32")));
+        let taken = self.ask("take", take);
+        self.ask("done", |n| Ask::Complete {
+            proof: proof(&taken[n]),
+        });
+    }
+
+    /// Workers at channels that a limit, a taint or their selector keeps from them.
+    fn takes(&mut self) {
+        let (oldest, count) = (ChannelOrder::Oldest, self.count);
+        self.search("explain a take", Sliced, |_| explain(take(oldest, 0)));
+        let requests = self.requests(|_| take(oldest, 0));
+        let replies = self.large.rig.ask(requests);
+        let none = Answer::Refused(Refusal::NoItem);
+        assert_eq!(replies.iter().map(answer).find(|it| **it != none), None);
+        self.large
+            .rig
+            .check("take past all channels", Sliced, count);
+        let workers = self.open("wait for an item", Point, |_| take(oldest, LONG_MS));
+        self.large.rig.replies_to(&workers);
+        let held = self.ask("take a permit", |n| limited(&format!("tenant={n}u64"), 0));
+        self.ask("release a permit beside workers", |n| {
+            Ask::release(proof(&held[n]))
+        });
+        self.ask("push to workers", |n| {
+            push("jobs", &format!("host=\"{count}\", n={n}u32"))
+        });
+        let taken = self.large.rig.replies_to(&workers);
+        self.ask("done in a large queue", |n| Ask::Complete {
+            proof: proof(&taken[n]),
+        });
+    }
+
+    fn reads(&mut self) {
+        let ticket = self.large.ticket;
+        self.ask("servers", |_| Ask::Servers);
+        self.ask("authenticate", |_| Ask::Me);
+        self.search("position", Sliced, |_| {
+            Ask::Read(Query::Position { ticket })
+        });
+        for name in ["path/1", "busy", "{_limits=1u32, pool=1u8}"] {
+            let inspect = |_| Ask::Read(Query::Inspect { key: key(name) });
+            self.ask(&format!("inspect {name}"), inspect);
+        }
+    }
+
+    fn lists(&mut self) {
+        let paging = |order| Paging {
+            order: Order::parse(order).expect("it is an order"),
+            ..Paging::default()
+        };
+        let list = |prefix, selector, order| {
+            let Paging { order, limit, .. } = paging(order);
+            Query::List(Listing {
+                prefix,
+                selector,
+                order,
+                limit,
+                ..Listing::default()
+            })
+        };
+        let limits = |name: Option<&str>, pairs, order| {
+            let (name, paging) = (name.map(String::from), paging(order));
+            Query::Limits(LimitQuery {
+                name,
+                pairs,
+                paging,
+            })
+        };
+        let items = |order| {
+            let queue = Key::channel("jobs", None).expect("it is a queue");
+            Query::Items(ItemQuery {
+                queue,
+                state: None,
+                paging: paging(order),
+            })
+        };
+        for (name, query) in [
+            ("locks", list(path_prefix("path/"), None, "")),
+            (
+                "locks by a selector",
+                list(Bytes::new(), selector("rare = any"), ""),
+            ),
+            ("sorted locks", list(Bytes::new(), None, "-n")),
+            ("limits", limits(None, None, "")),
+            ("sorted limits", limits(None, None, "-l")),
+            (
+                "a limit with uncounted holders",
+                limits(Some("pool"), None, ""),
+            ),
+            (
+                "the limits of pairs",
+                limits(None, Some(key("{tenant=1u8}")), ""),
+            ),
+            ("items", items("")),
+            ("sorted items", items("-n")),
+            ("sorted queues", Query::Queues(paging("-_queue"))),
+            (
+                "events by a selector",
+                Query::Events(events(rare_locks(), None)),
+            ),
+        ] {
+            self.search(&format!("list {name}"), Sliced, |_| {
+                Ask::Read(query.clone())
+            });
+        }
+    }
+
+    /// Watchers wait, while a crowd causes other events. Then all get theirs at once.
+    fn watches(&mut self) {
+        let (count, wait_ms) = (self.count, LONG_MS);
+        let watch = |what| Ask::Watch(Watch { what, wait_ms });
+        let rare = format!("{{rare={count}u32}}");
+        let scopes = [Scope::Lock(key(&rare)), rare_locks()];
+        let [of_one, of_many] = scopes.map(|of| {
+            self.open("watch", Point, |_| {
+                watch(Watched::Locks(events(of.clone(), None)))
+            })
+        });
+        let rig = &mut self.large.rig;
+        let first = ticket(&rig.fill(1, |_| claim("busy", Mode::Exclusive, LONG_MS)));
+        let last = rig.fill(1, |_| claim("busy", Mode::Exclusive, LONG_MS));
+        let Answer::Queued { ticket, position } = *answer(&last) else {
+            panic!("no ticket: {last:?}");
+        };
+        let of_queue = self.open("watch a position", Sliced, |_| {
+            watch(Watched::Position { ticket, position })
+        });
+        let rig = &mut self.large.rig;
+        rig.fill(CROWD, |n| {
+            claim(&format!("noise/{count}/{n}"), Mode::Exclusive, 0)
+        });
+        rig.fill(1, |_| claim(&rare, Mode::Exclusive, 0));
+        rig.fill(1, |_| Ask::Cancel { ticket: first });
+        for reply in rig.replies_to(&[of_one, of_many, of_queue].concat()) {
+            let has_news = match &reply {
+                Reply::Events { page, .. } => page.transitions.len() == 1,
+                Reply::Position { place, .. } => {
+                    place.as_ref().is_some_and(|it| it.position < position)
+                }
+                _ => false,
+            };
+            assert!(has_news, "{reply:?}");
+        }
+        rig.check("answer watchers", Sliced, count);
+    }
+}

@@ -1,0 +1,229 @@
+//! All routes. Each is called once, and then a crowd repeats what its handler asked of the node.
+
+use super::CROWD;
+use super::Cost::{self, Point, Sliced};
+use super::state::{LONG_MS, Large, claim, ticket};
+use crate::api::route_lookup::find;
+use crate::api::routes::OPERATIONS;
+use crate::context::WAIT_MARGIN;
+use crate::tests::test_server::{World, config, test};
+use http::Method;
+use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex};
+use tenure_core::base::time::HostTime;
+use tenure_core::node::input::{Input, Request};
+use tenure_core::node::output::Output;
+use tenure_core::protocol::command::Mode;
+use tenure_host::Steps;
+use tenure_rt::lock;
+
+/// Calls that succeed in this order. A name in angle brackets is a member of an earlier answer.
+const CALLS: &[(Cost, &str)] = &[
+    (Point, "POST /v1/locks/http/a?ttl=1h"),
+    (Point, "GET /v1/locks/busy"),
+    (Point, "PATCH /v1/locks/http/a"),
+    (Point, "POST /v1/locks/http/a:verify?fence=<fence>"),
+    (Point, "POST /v1/locks/http/a:write?value=1"),
+    (Point, "POST /v1/locks/http/a:gate?fence=<fence>"),
+    (Point, "DELETE /v1/locks/http/a"),
+    (Point, "POST /v1/locks/http/b?ttl=1h&permits=1&capacity=2"),
+    (Point, "POST /v1/locks/http/b:resize?capacity=3"),
+    (
+        Point,
+        "POST /v1/locks/http/b:revoke?fence=<fence>&after=1h&reason=test",
+    ),
+    (
+        Point,
+        "POST /v1/locks/http/b:force-unlock?fence=<fence>&hard=true&reason=test",
+    ),
+    (Point, "POST /v1/locks/http/given?ttl=1h"),
+    (Point, "POST /v1/locks/http/given:transfer?to=<waiter>"),
+    (
+        Sliced,
+        "POST /v1/locks?any=first&prefix=new/1/&tolerates=frozen%3D1u8&ttl=1h",
+    ),
+    (Sliced, "GET /v1/locks?sort=waiting()&limit=1000"),
+    (Sliced, "GET /v1/limits?limit=1000"),
+    (Sliced, "PUT /v1/limits/http?group=http&max=1"),
+    (
+        Sliced,
+        "PUT /v1/limits/http/overrides/one?group=http%3D1u8&max=2",
+    ),
+    (Sliced, "GET /v1/limits/repo"),
+    (Sliced, "GET /v1/limits/http/overrides/one"),
+    (Sliced, "DELETE /v1/limits/http/overrides/one"),
+    (Sliced, "DELETE /v1/limits/http"),
+    (Point, "POST /v1/queues/http/items?attempts=1"),
+    (Point, "POST /v1/queues/http:take?ttl=1h"),
+    (Point, "POST <location>:done"),
+    (Point, "POST /v1/queues/http:take?ttl=1h"),
+    (Point, "POST <location>:fail"),
+    (Point, "POST /v1/queues/later/items?delay=1h"),
+    (Point, "POST /v1/queues/later/items/<item>:retry"),
+    (Point, "DELETE /v1/queues/later/items/<item>"),
+    (Sliced, "POST /v1/queues/jobs:retry"),
+    (Sliced, "POST /v1/queues/jobs:drop?state=failed"),
+    (Sliced, "GET /v1/queues?limit=1000"),
+    (Sliced, "GET /v1/queues/jobs/items?state=failed"),
+    (Sliced, "GET /v1/tickets?limit=1000"),
+    (Sliced, "GET /v1/tickets?prefix=none"),
+    (Sliced, "GET /v1/tickets/<last>"),
+    (Point, "DELETE /v1/tickets/<last>"),
+    (Sliced, "GET /v1/events?prefix=none"),
+    (Point, "POST /v1/sessions?ttl=1h"),
+    (Sliced, "GET /v1/sessions?limit=1000"),
+    (Point, "GET /v1/sessions/<session>"),
+    (Point, "POST /v1/sessions/<session>:keepalive"),
+    (Point, "DELETE /v1/sessions/<session>"),
+    (Point, "POST /v1/sessions?ttl=1h"),
+    (
+        Point,
+        "POST /v1/sessions/<session>:kill?hard=true&reason=test",
+    ),
+    (Point, "GET /v1/me"),
+    (Point, "GET /v1/users"),
+    (Point, "POST /v1/users?user=ann"),
+    (Point, "POST /v1/users/ann:key"),
+    (Point, "POST /v1/users/ann:allow?right=read%20a"),
+    (Sliced, "POST /v1/users/ann:disallow?right=read%20a"),
+    (Point, "DELETE /v1/users/ann"),
+    (Point, "GET /v1/cluster"),
+    (Point, "GET /v1/servers"),
+    (Point, "GET /v1/server"),
+    (Point, "POST /v1/cluster:transfer-leader"),
+    (Point, "GET /.well-known/jwks.json"),
+    (Point, "GET /healthz"),
+    (Point, "GET /readyz"),
+    (Point, "GET /metrics"),
+    (Point, "GET /v1/config"),
+    (Point, "PATCH /v1/config?members_min=1"),
+    (Point, "GET /v1/config/history"),
+    (Point, "PUT /v1/zones/default?locks=10000000"),
+    (Point, "GET /v1/members"),
+    (Point, "POST /v1/members?peer=127.0.0.1:7622&role=observer"),
+    (Point, "PATCH /v1/members/<id>?location=au.perth"),
+    (Point, "POST /v1/members/<id>:drain"),
+    (Point, "POST /v1/members/<id>:undrain"),
+    (
+        Point,
+        "POST /v1/members/<id>:replace?peer=127.0.0.1:7632&role=observer",
+    ),
+    (Point, "POST /v1/members/<id>:role?role=voter"),
+    (Point, "DELETE /v1/members/<id>"),
+    (Point, "POST /v1/members:invite"),
+    (Point, "POST /v1/members:uninvite?secret=<secret>"),
+    (Point, "POST /v1/members:invite?approve=true"),
+    (
+        Point,
+        "POST /v1/members:join?secret=<secret>&peer=127.0.0.1:7642&level=255",
+    ),
+    (Point, "POST /v1/members/<id>:approve"),
+    (Sliced, "GET /v1/snapshot"),
+];
+
+/// Answers the requests of a host from the large state, and records them.
+struct Relay {
+    large: Arc<Mutex<Large>>,
+    asked: Arc<Mutex<Vec<Request>>>,
+}
+
+impl Steps for Relay {
+    fn step(&mut self, _: HostTime, input: Input, out: &mut Vec<Output>) {
+        let rig = &mut lock(&self.large).rig;
+        if let Input::Request { tag, mut request } = input {
+            request.timing.arrived = None; // the node has another clock
+            lock(&self.asked).push((*request).clone());
+            let replies = rig.ask(vec![*request]).into_iter();
+            out.extend(replies.map(|reply| Output::Reply { tag, reply }));
+        }
+        out.extend(
+            rig.take_config()
+                .map(|config| Output::Configured { config }),
+        );
+    }
+
+    fn wake_at(&self) -> Option<HostTime> {
+        None
+    }
+}
+
+/// The members of earlier answers.
+#[derive(Default)]
+struct Known(BTreeMap<String, String>);
+
+impl Known {
+    fn fill_in(&self, text: &str) -> String {
+        let fill = |text: String, (name, value): (&String, &String)| {
+            text.replace(&format!("<{name}>"), value)
+        };
+        self.0.iter().fold(text.to_owned(), fill)
+    }
+
+    fn add(&mut self, answer: &str) {
+        let answer: BTreeMap<String, Value> = serde_json::from_str(answer).unwrap_or_default();
+        for (name, value) in answer {
+            let text = value.as_str().map(String::from);
+            let text = text.or(value.as_u64().map(|number| number.to_string()));
+            self.0.extend(text.map(|text| (name, text)));
+        }
+    }
+}
+
+/// Makes a call, and returns the ID of its operation.
+async fn call(world: &World, known: &mut Known, line: &str) -> Result<&'static str, String> {
+    let line = known.fill_in(line);
+    let (method, address) = line.split_once(' ').expect("it has both");
+    let method: Method = method.parse().expect("it is a method");
+    let path = address.split('?').next().unwrap_or_default();
+    let found = find(&method, path).ok().flatten();
+    let (operation, _) = found.filter(|_| !line.contains('<')).ok_or(&line)?;
+    let proofs = [("Lock-Token", "token"), ("Lock-Session", "secret")].into_iter();
+    let proofs = proofs.filter(|(header, _)| operation.needs.contains(header));
+    let headers = proofs.map(|(header, name)| known.fill_in(&format!("{header}: <{name}>")));
+    let headers: Vec<String> = headers.collect();
+    let headers: Vec<&str> = headers.iter().map(String::as_str).collect();
+    let got = world.ask(method, address, &headers, "").await;
+    if !got.status.is_success() {
+        return Err(format!("{line}: {}", got.text));
+    }
+    known.add(&got.text);
+    Ok(operation.id)
+}
+
+pub(super) fn send_all(large: &Arc<Mutex<Large>>) {
+    let asked = Arc::<Mutex<Vec<Request>>>::default();
+    let relay = Relay {
+        large: Arc::clone(large),
+        asked: Arc::clone(&asked),
+    };
+    let (mut known, mut called) = (Known::default(), BTreeSet::new());
+    known
+        .0
+        .insert("last".into(), lock(large).ticket.to_string());
+    test(async {
+        let world = World::start(relay, config(1), WAIT_MARGIN).await;
+        for &(cost, line) in CALLS {
+            if line.contains("<waiter>") {
+                let waits = |_| claim("http/given", Mode::Exclusive, LONG_MS);
+                let waiter = ticket(&lock(large).rig.fill(1, waits));
+                known.0.insert("waiter".into(), waiter.to_string());
+            }
+            let result = call(&world, &mut known, line).await;
+            let rig = &mut lock(large).rig;
+            match result {
+                Ok(id) => drop(called.insert(id)),
+                Err(fault) => rig.add_fault(fault),
+            }
+            rig.check(line, cost, 1);
+            for request in lock(&asked).drain(..) {
+                rig.send_briefly(vec![request; CROWD]);
+            }
+            rig.check(line, cost, CROWD);
+        }
+    });
+    for operation in OPERATIONS.iter().filter(|it| !called.contains(it.id)) {
+        let fault = format!("add a call of {} that succeeds", operation.id);
+        lock(large).rig.add_fault(fault);
+    }
+}

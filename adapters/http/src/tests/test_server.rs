@@ -1,0 +1,347 @@
+//! A cluster of one server without a disk, and a node that replies according to a script.
+
+use super::openapi::is_documented;
+use crate::api::router::Router;
+use crate::context::{AppState, WAIT_MARGIN};
+use crate::handlers::snapshot::BINARY;
+use crate::metrics::HttpMetrics;
+use crate::request::authentication::Secure;
+use crate::request::trace::TraceIds;
+use crate::response::memory_limit::AnswerLimit;
+use crate::state::event_cache::Pages;
+use crate::state::gateway::Gateway;
+use crate::state::keyring::{Keyring, Keyrings};
+use crate::state::liveness::Pulse;
+use crate::state::round_robin::Turns;
+use crate::state::status_cache::Survey;
+use crate::transport::body::{Body, Response};
+use crate::transport::request_source::Source;
+use bytes::Bytes;
+use http::{HeaderMap, Method, Request, StatusCode};
+use http_body_util::BodyExt as _;
+use prometheus::Registry;
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+use tenure_core::base::ids::{Ballot, Boot, ClusterId, Fence, NodeId, RecordNo, Seed, Slot};
+use tenure_core::base::time::HostTime;
+use tenure_core::config::{Config, Member, Membership};
+use tenure_core::entry::Entry;
+use tenure_core::node::input::{Input, Token};
+use tenure_core::node::output::{Output, Reply};
+use tenure_core::node::{Node, Origin, Secrets};
+use tenure_core::replica::message::Message;
+use tenure_core::replica::record::{Record, Recovered};
+use tenure_host::{
+    Appended, DiskJob, Group, Host, HostOptions, Log, NodeSender, Peers, Steps, SyncMode, publish,
+};
+use tenure_rt::net::Dialer;
+use tenure_rt::tls::Given;
+use tenure_rt::{block_on, clock, spawn};
+
+/// A file that stands for each snapshot. The server does not look into it.
+const SNAPSHOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/Cargo.toml");
+
+/// Keeps entries in memory, for the node to load them again.
+#[derive(Default)]
+struct Memory(BTreeMap<Slot, Entry>);
+
+struct Nothing;
+
+impl Log for Memory {
+    type Group = Nothing;
+    type Truncation = ();
+
+    fn append(&mut self, _: RecordNo, record: &Record) -> io::Result<Appended> {
+        match record.clone() {
+            Record::Accepted { slot, entry, .. } | Record::Decided { slot, entry } => {
+                self.0.insert(slot, entry);
+            }
+            Record::DecidedHint { .. } => {}
+        }
+        Ok(Appended::Yes)
+    }
+
+    fn seal(&mut self) -> io::Result<Nothing> {
+        Ok(Nothing)
+    }
+
+    fn promise(&mut self, _: Ballot, _: Option<Membership>) -> DiskJob<()> {
+        Box::new(|| Ok(()))
+    }
+
+    fn load(&mut self, from: Slot, upto: Slot) -> DiskJob<Vec<Entry>> {
+        let entries = self.0.range(from..=upto);
+        let entries = entries.map(|(_, entry)| entry.clone()).collect();
+        Box::new(|| Ok(entries))
+    }
+}
+
+impl Group for Nothing {
+    fn sync(self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+impl Peers for Nothing {
+    fn send(&mut self, _: NodeId, _: &Message) {}
+
+    fn flush(&mut self) {}
+}
+
+/// Sends the next of these lists of replies to each request, and nothing once there is none left.
+/// With an empty list the node does not answer that request.
+struct Script(Vec<Vec<Reply>>);
+
+impl Steps for Script {
+    fn step(&mut self, _: HostTime, input: Input, out: &mut Vec<Output>) {
+        if let Input::Request { tag, .. } = input
+            && !self.0.is_empty()
+        {
+            let replies = self.0.remove(0).into_iter();
+            out.extend(replies.map(|reply| Output::Reply { tag, reply }));
+        }
+    }
+
+    fn wake_at(&self) -> Option<HostTime> {
+        None
+    }
+}
+
+pub(super) fn config(servers: u64) -> Config {
+    let member = |id| Member {
+        node: NodeId::new(id),
+        peer: format!("127.0.0.1:76{id}2"),
+        client: format!("127.0.0.1:76{id}1"),
+        http: format!("127.0.0.1:76{id}0"),
+        location: "au.perth".to_owned(),
+        ..Member::default()
+    };
+    let members = (1..=servers).map(member).collect();
+    let config = Config::new(ClusterId([7; 16]), NodeId::new(1), members);
+    config.expect("it is a cluster")
+}
+
+/// A node at its first start.
+pub(super) fn boot(config: &Config, now: HostTime) -> Node {
+    let recovered = Recovered {
+        boot: Boot::new(1),
+        ..Recovered::default()
+    };
+    let (origin, secrets) = (Origin::of(config, Fence::new(1000)), Secrets::new([9; 32]));
+    Node::boot(config, origin, recovered, None, &secrets, Seed::new(1), now)
+}
+
+/// A running server, and the connections to it.
+pub(super) struct World {
+    pub(super) sender: NodeSender,
+    pub(super) gateway: Arc<Gateway>,
+    pub(super) router: Router,
+}
+
+/// The response to a request.
+#[derive(Debug)]
+pub(super) struct Got {
+    pub(super) status: StatusCode,
+    pub(super) headers: HeaderMap,
+    pub(super) text: String,
+}
+
+impl Got {
+    pub(super) fn json(&self) -> serde_json::Value {
+        serde_json::from_str(&self.text).expect("the answer is JSON")
+    }
+
+    pub(super) fn str(&self, member: &str) -> String {
+        let json = self.json();
+        let text = json[member].as_str();
+        text.unwrap_or_else(|| panic!("no {member} in {json}"))
+            .to_owned()
+    }
+
+    pub(super) fn header(&self, name: &str) -> &str {
+        let value = self.headers.get(name);
+        let value = value.unwrap_or_else(|| panic!("no {name} in {:?}", self.headers));
+        value.to_str().expect("it is text")
+    }
+
+    /// Asserts that this is an error with this status and code, about this field.
+    pub(super) fn is_problem(&self, status: u16, code: &str, field: Option<&str>) {
+        let json = self.json();
+        assert_eq!(self.status, status, "{json}");
+        assert_eq!(self.header("content-type"), "application/problem+json");
+        assert_eq!(json["status"], status, "{json}");
+        assert_eq!(json["code"], code, "{json}");
+        assert_eq!(json["field"].as_str(), field, "{json}");
+        assert!(json["detail"].as_str().is_some_and(|text| !text.is_empty()));
+    }
+}
+
+impl World {
+    /// A cluster of one server, which leads.
+    pub(super) async fn real() -> Self {
+        let world = Self::of_servers(1).await;
+        // This is answered after the first entry, which tells the server its level.
+        assert_eq!(world.get("/v1/locks").await.status, StatusCode::OK);
+        world
+    }
+
+    /// One server of a cluster of `servers`. The others do not run.
+    pub(super) async fn of_servers(servers: u64) -> Self {
+        let config = config(servers);
+        let node = boot(&config, clock::now());
+        Self::start(node, config, WAIT_MARGIN).await
+    }
+
+    /// A server with this configuration, whose node never answers.
+    pub(super) async fn with_config(config: Config) -> Self {
+        Self::start(Script(Vec::new()), config, Duration::ZERO).await
+    }
+
+    /// A node that answers the requests in order with `replies`. Waits end without a margin.
+    pub(super) async fn scripted(replies: Vec<Vec<Reply>>) -> Self {
+        Self::start(Script(replies), config(3), Duration::ZERO).await
+    }
+
+    /// A server with this node.
+    pub(super) async fn start(node: impl Steps, config: Config, wait_margin: Duration) -> Self {
+        let (sender, inbox) = NodeSender::new();
+        let registry = Registry::new();
+        sender.refused().show(&registry);
+        let options = HostOptions {
+            me: config.me(),
+            sync: SyncMode::Inline,
+            metrics: tenure_host::Metrics::new(&registry),
+        };
+        let genesis = config.shared().encode();
+        let (publisher, published) = publish(config);
+        let host = Host::new(node, Memory::default(), Nothing, inbox, options);
+        let host = host.publishing(publisher);
+        drop(spawn(host.run()));
+        let (gateway, _) = Gateway::open(&sender).await.expect("the host runs");
+        let state = AppState {
+            snapshot_path: Box::new(|_| SNAPSHOT.into()),
+            gateway: Arc::clone(&gateway),
+            config: published,
+            genesis,
+            peer: "127.0.0.1:7602".to_owned(),
+            dialer: Dialer::PLAIN,
+            keyring: keyring(&Secrets::new([7; 32]), None),
+            given: Given::default(),
+            metrics: HttpMetrics::new(registry),
+            trace_ids: TraceIds::default(),
+            survey: Survey::default(),
+            pages: Pages::default(),
+            answer_limit: AnswerLimit::new(),
+            turns: Turns::default(),
+            wait_margin,
+            pulse: Pulse::new(wait_margin),
+            places_max: 100,
+        };
+        Self {
+            sender,
+            gateway,
+            router: Router::Ready(Arc::new(state)),
+        }
+    }
+
+    /// Sends a request. Headers have the form `name: value`.
+    pub(super) async fn ask(
+        &self,
+        method: Method,
+        address: &str,
+        headers: &[&str],
+        body: &str,
+    ) -> Got {
+        let mut request = Request::builder().method(method).uri(address);
+        for header in headers {
+            let (name, value) = header.split_once(": ").expect("it is a header");
+            request = request.header(name, value);
+        }
+        let request = request.body(Body::from(body.to_owned()));
+        self.send(request.expect("it is a request")).await
+    }
+
+    /// Sends a request, and does not read the body of the answer yet.
+    pub(super) async fn begin(&self, request: Request<Body>) -> Response {
+        self.router.clone().serve(request, Source::default()).await
+    }
+
+    pub(super) async fn send(&self, request: Request<Body>) -> Got {
+        let (method, uri) = (request.method().clone(), request.uri().clone());
+        let (head, body) = self.begin(request).await.into_parts();
+        let bytes = bytes_of(body).await;
+        let text = if head
+            .headers
+            .get("content-type")
+            .is_some_and(|it| it == BINARY)
+        {
+            String::from_utf8_lossy(&bytes).into_owned()
+        } else {
+            String::from_utf8(bytes.to_vec()).expect("answers are UTF-8")
+        };
+        let got = Got {
+            status: head.status,
+            headers: head.headers,
+            text,
+        };
+        is_documented(&method, &uri, &got);
+        got
+    }
+
+    /// Repeats a request until the answer names the leader. A server whose process paused for a
+    /// moment first has to lead again.
+    pub(super) async fn ask_leader(
+        &self,
+        method: &Method,
+        address: &str,
+        headers: &[&str],
+        body: &str,
+    ) -> Got {
+        loop {
+            let got = self.ask(method.clone(), address, headers, body).await;
+            if !got.text.contains(r#""leader":null"#) {
+                return got;
+            }
+            clock::sleep(Duration::from_millis(2)).await;
+        }
+    }
+
+    pub(super) async fn get(&self, address: &str) -> Got {
+        self.ask(Method::GET, address, &[], "").await
+    }
+
+    pub(super) async fn post(&self, address: &str) -> Got {
+        self.ask(Method::POST, address, &[], "").await
+    }
+
+    /// Waits until the queue of a lock has this length.
+    pub(super) async fn wait_for_queue(&self, address: &str, waiting: u64) {
+        let limit = Duration::from_secs(20);
+        let seen = clock::timeout(limit, async {
+            while self.get(address).await.json()["waiting"] != waiting {
+                clock::sleep(Duration::from_millis(2)).await;
+            }
+        });
+        assert!(seen.await.is_some(), "the line never had {waiting}");
+    }
+}
+
+/// Reads a body to its end.
+pub(super) async fn bytes_of(body: Body) -> Bytes {
+    body.collect().await.expect("it is complete").to_bytes()
+}
+
+pub(super) fn token(byte: u8) -> Token {
+    Token([byte; 32])
+}
+
+pub(super) fn test(body: impl Future<Output = ()>) {
+    block_on(body).expect("the runtime starts");
+}
+
+/// The keyring of a server with these secrets.
+pub(super) fn keyring(secrets: &Secrets, cluster: Option<Secure>) -> Keyrings {
+    Keyring::new(secrets, "20cd".repeat(8).into(), cluster).into()
+}

@@ -1,0 +1,63 @@
+//! What a request has from its connection.
+
+use crate::transport::disconnect::{Count, CountGuard};
+use crate::transport::page_limit::PagePermit;
+use std::net::IpAddr;
+use tenure_rt::tls::{PeerIdentity, User};
+
+/// Where a request comes from. The default stands for this process.
+#[derive(Default)]
+pub(crate) struct Source {
+    identity: Option<PeerIdentity>,
+    address: Option<IpAddr>,
+    waiting: Option<Count>,
+    page_permit: Option<PagePermit>,
+}
+
+impl Source {
+    /// A connection of this client.
+    pub(crate) fn of(identity: PeerIdentity, address: Option<IpAddr>) -> Self {
+        Self {
+            identity: Some(identity),
+            address,
+            ..Self::default()
+        }
+    }
+
+    /// The same for a connection that counts the requests that wait for a lock.
+    pub(crate) fn counting(self, waiting: Option<Count>) -> Self {
+        Self { waiting, ..self }
+    }
+
+    /// The same for a connection that limits its lists.
+    pub(crate) fn limited_by(self, page_permit: Option<PagePermit>) -> Self {
+        Self {
+            page_permit,
+            ..self
+        }
+    }
+
+    pub(crate) const fn identity(&self) -> Option<&PeerIdentity> {
+        self.identity.as_ref()
+    }
+
+    /// The identity that the connection proved.
+    pub(crate) fn user(&self) -> User {
+        self.identity().map_or(User::Local, PeerIdentity::user)
+    }
+
+    /// The address of the client.
+    pub(crate) const fn address(&self) -> Option<IpAddr> {
+        self.address
+    }
+
+    /// Counts the request as one that waits for a lock, until the result is dropped.
+    pub(crate) fn waits(&self) -> Option<CountGuard> {
+        self.waiting.as_ref().map(Count::one_more)
+    }
+
+    /// The place of the request among the lists of its connection, if those are limited.
+    pub(crate) const fn page_permit(&self) -> Option<&PagePermit> {
+        self.page_permit.as_ref()
+    }
+}

@@ -1,0 +1,180 @@
+//! The identity of the other end of a connection.
+
+use super::authority::Authorities;
+use super::operator_certs::Given;
+use super::pinned_clients::hash_of;
+use super::verifier::{Believed, CertificateRole, role_of};
+use crate::{lock, select};
+use rustls::pki_types::CertificateDer;
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use tenure_core::config::{KeyHash, Principal, check_user};
+
+/// The identity that a client has proved.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub enum User {
+    /// A program on this machine, at a port without TLS. It may do everything.
+    Local,
+    /// A client that proved nothing.
+    Anonymous,
+    /// A server of the cluster.
+    Server,
+    /// An operator who can read the cluster's token key.
+    Root,
+    /// The owner of a certificate from an authority that the operator trusts. This is `cert:` and
+    /// the name in the certificate.
+    Certified(&'static str),
+    /// The owner of a certificate that counts as the API key with this hash.
+    Enrolled(KeyHash),
+    /// The owner of a certificate that is not valid, with the reason.
+    Refused(Arc<str>),
+}
+
+impl User {
+    /// The corresponding identity for the node.
+    pub const fn principal(&self) -> Principal {
+        match self {
+            Self::Local => Principal::Local,
+            Self::Anonymous | Self::Refused(_) => Principal::Anonymous,
+            Self::Server => Principal::Server,
+            Self::Root => Principal::Root,
+            Self::Certified(name) => Principal::Certificate(name),
+            Self::Enrolled(hash) => Principal::Key(*hash),
+        }
+    }
+}
+
+/// The other end of a connection. Its certificate is checked again after each change of what the
+/// operator trusts.
+#[derive(Clone, Debug)]
+pub struct PeerIdentity(Arc<CallerCredential>);
+
+#[derive(Debug)]
+enum CallerCredential {
+    Always(User),
+    Certificate {
+        chain: Vec<CertificateDer<'static>>,
+        /// The time of the handshake, since 1970.
+        at: Duration,
+        checker: CertificateChecker,
+        /// The last result, and the versions of `checker` for which it is true.
+        last: Mutex<([u64; 2], User)>,
+    },
+}
+
+/// Determines the identity that a certificate proves.
+#[derive(Clone, Debug)]
+pub(super) struct CertificateChecker {
+    pub(super) authorities: Authorities,
+    pub(super) given: Given,
+}
+
+impl CertificateChecker {
+    fn versions(&self) -> [u64; 2] {
+        [self.authorities.version(), self.given.version()]
+    }
+
+    /// The identity that a certificate proved `at` this time. Later only its authority and its
+    /// revocation are checked again. Otherwise a client with short-lived certificates would lose its
+    /// locks with the next change of either.
+    fn user(&self, chain: &[CertificateDer<'_>], at: Duration) -> User {
+        if let Some(hash) = chain.first().and_then(hash_of) {
+            return User::Enrolled(hash);
+        }
+        match role_of(&Believed::Own(self.authorities.clone()), chain) {
+            Some(CertificateRole::Root) => User::Root,
+            Some(CertificateRole::Server) => User::Server,
+            None => match self.given.name(chain, at).and_then(|name| keep(&name)) {
+                Ok(name) => User::Certified(name),
+                Err(why) => User::Refused(why.into()),
+            },
+        }
+    }
+}
+
+impl PeerIdentity {
+    /// An identity that never changes.
+    pub(crate) fn always(user: User) -> Self {
+        Self(Arc::new(CallerCredential::Always(user)))
+    }
+
+    /// The identity according to the certificate that the other end sent `at` this time.
+    pub(super) fn of(
+        chain: Option<&[CertificateDer<'static>]>,
+        at: Duration,
+        checker: &CertificateChecker,
+    ) -> Self {
+        let Some(chain) = chain else {
+            return Self::always(User::Anonymous);
+        };
+        Self(Arc::new(CallerCredential::Certificate {
+            last: Mutex::new((checker.versions(), checker.user(chain, at))),
+            chain: chain.to_vec(),
+            at,
+            checker: checker.clone(),
+        }))
+    }
+
+    /// The current identity.
+    pub fn user(&self) -> User {
+        match &*self.0 {
+            CallerCredential::Always(user) => user.clone(),
+            CallerCredential::Certificate {
+                chain,
+                at,
+                checker,
+                last,
+            } => {
+                let mut last = lock(last);
+                let versions = checker.versions();
+                if last.0 != versions {
+                    *last = (versions, checker.user(chain, *at));
+                }
+                last.1.clone()
+            }
+        }
+    }
+
+    /// Waits until the identity differs from `user`, because its certificate has become valid or
+    /// invalid.
+    pub async fn changes_from(&self, user: &User) {
+        let CallerCredential::Certificate { checker, .. } = &*self.0 else {
+            return std::future::pending().await;
+        };
+        let (mut authorities, mut given) =
+            (checker.authorities.versions(), checker.given.versions());
+        while self.user() == *user {
+            let changed = select! { biased;
+                changed = authorities.changed() => changed,
+                changed = given.changed() => changed,
+            };
+            if changed.is_err() {
+                return;
+            }
+        }
+    }
+}
+
+/// The user that a certificate names. The name stays in memory for good: each request refers to it,
+/// and there are few.
+fn keep(name: &str) -> Result<&'static str, String> {
+    static KEPT: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
+    const KEPT_MAX: usize = 65_536;
+    let user = format!("cert:{name}");
+    if check_user(&user).is_err() {
+        return Err(format!(
+            "the certificate names {name:?}, which is not a valid user name"
+        ));
+    }
+    let mut kept = lock(&KEPT);
+    if let Some(known) = kept.get(user.as_str()) {
+        return Ok(known);
+    }
+    if kept.len() >= KEPT_MAX {
+        return Err("too many different certificates since the server started".to_owned());
+    }
+    let user: &'static str = Box::leak(user.into_boxed_str());
+    kept.insert(user);
+    Ok(user)
+}

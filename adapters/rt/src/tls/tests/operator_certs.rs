@@ -1,0 +1,241 @@
+//! Certificates that an operator provides.
+
+use super::{authority, listen_with, meet};
+use crate::net::{Dialer, OnLoopback};
+use crate::tls::peer_identity::CertificateChecker;
+use crate::tls::{Connector, Given, GivenError, PeerIdentity, Port, User};
+use crate::{block_on, clock};
+use rcgen::{
+    BasicConstraints, CertificateParams, CertificateRevocationListParams, DnType,
+    ExtendedKeyUsagePurpose, IsCa, Issuer, KeyIdMethod, KeyPair, KeyUsagePurpose,
+    RevokedCertParams, SanType, SerialNumber, date_time_ymd,
+};
+use std::sync::Arc;
+use std::time::Duration;
+
+mod files;
+
+/// The certificate authority of a company.
+struct Company {
+    issuer: Issuer<'static, KeyPair>,
+    pem: String,
+}
+
+/// A certificate and its key, as PEM.
+struct Pair {
+    certificate: rcgen::Certificate,
+    key: KeyPair,
+}
+
+impl Company {
+    fn new(name: &str) -> Self {
+        Self::below(name, None)
+    }
+
+    /// An authority with the serial number 7, which `parent` has issued, or else itself.
+    fn below(name: &str, parent: Option<&Self>) -> Self {
+        let key = KeyPair::generate().expect("there are random numbers");
+        let mut params = CertificateParams::default();
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
+        params.distinguished_name.push(DnType::CommonName, name);
+        params.serial_number = Some(SerialNumber::from(7));
+        let certificate = match parent {
+            Some(parent) => params.signed_by(&key, &parent.issuer),
+            None => params.self_signed(&key),
+        };
+        let certificate = certificate.expect("it is whole");
+        Self {
+            pem: certificate.pem(),
+            issuer: Issuer::new(params, key),
+        }
+    }
+
+    fn sign(&self, change: impl FnOnce(&mut CertificateParams)) -> Pair {
+        let key = KeyPair::generate().expect("there are random numbers");
+        let mut params = CertificateParams::default();
+        params.distinguished_name.push(DnType::CommonName, "web");
+        params.extended_key_usages = vec![
+            ExtendedKeyUsagePurpose::ClientAuth,
+            ExtendedKeyUsagePurpose::ServerAuth,
+        ];
+        params.serial_number = Some(SerialNumber::from(7));
+        change(&mut params);
+        let certificate = params.signed_by(&key, &self.issuer);
+        Pair {
+            certificate: certificate.expect("it is whole"),
+            key,
+        }
+    }
+
+    /// A revocation list with the certificate number 7.
+    fn revoked(&self) -> String {
+        self.list_of(7)
+    }
+
+    /// A revocation list with the certificate of this number.
+    fn list_of(&self, serial: u64) -> String {
+        let day = |year| date_time_ymd(year, 1, 1);
+        let list = CertificateRevocationListParams {
+            this_update: day(2020),
+            next_update: day(2090),
+            crl_number: SerialNumber::from(1),
+            issuing_distribution_point: None,
+            revoked_certs: vec![RevokedCertParams {
+                serial_number: SerialNumber::from(serial),
+                revocation_time: day(2020),
+                reason_code: None,
+                invalidity_date: None,
+            }],
+            key_identifier_method: KeyIdMethod::Sha256,
+        };
+        let list = list.signed_by(&self.issuer).expect("it is whole");
+        list.pem().expect("it is whole")
+    }
+}
+
+/// The identity that a server assigns to the owner of this certificate.
+fn user(pair: &Pair, given: &Given) -> User {
+    let met = block_on(async {
+        let ours = authority(1);
+        let (certificate, key) = (pair.certificate.pem(), pair.key.serialize_pem());
+        let connector = Connector::certified(ours.id(), certificate.as_bytes(), key.as_bytes());
+        let dialer = Dialer::with(connector.expect("they match"), OnLoopback::Tls);
+        let (taken, _) = meet(listen_with(&ours, given, Port::Http).await, dialer).await;
+        taken.expect("it is let in").caller().user()
+    });
+    met.expect("there is a runtime")
+}
+
+#[test]
+fn a_client_certificate_names_a_user_while_an_authority_is_believed() {
+    let (ours, theirs) = (Company::new("ours"), Company::new("theirs"));
+    let given = Given::default();
+    let web = ours.sign(|_| {});
+    let refused = |user| match user {
+        User::Refused(why) => why.to_string(),
+        user => panic!("{user:?}"),
+    };
+    assert_eq!(
+        refused(user(&web, &given)),
+        "no configured CA signed the certificate of web"
+    );
+    given.believe(ours.pem.as_bytes(), b"").expect("it is one");
+    assert_eq!(user(&web, &given), User::Certified("cert:web"));
+    let spiffe = "spiffe://prod/ns/web/sa/cart";
+    let cart = ours.sign(|params| {
+        let uri = spiffe.try_into().expect("it is ASCII");
+        params.subject_alt_names = vec![
+            SanType::DnsName("cart.example".try_into().expect("it is ASCII")),
+            SanType::URI(uri),
+        ];
+    });
+    assert_eq!(
+        user(&cart, &given),
+        User::Certified("cert:spiffe://prod/ns/web/sa/cart")
+    );
+    let stranger = theirs.sign(|_| {});
+    assert!(refused(user(&stranger, &given)).contains("no configured CA"));
+    let old = ours.sign(|params| params.not_after = date_time_ymd(2020, 1, 1));
+    assert!(refused(user(&old, &given)).starts_with("the certificate of web expired "));
+    let server = ours.sign(|params| {
+        params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
+    });
+    assert!(refused(user(&server, &given)).contains("extended key usage clientAuth"));
+    let revoked = ours.revoked();
+    given
+        .believe(ours.pem.as_bytes(), revoked.as_bytes())
+        .expect("it is a list");
+    assert_eq!(
+        refused(user(&web, &given)),
+        "the certificate of web is revoked"
+    );
+}
+
+#[test]
+fn what_a_certificate_is_worth_changes_while_its_connection_lasts() {
+    let ours = Company::new("ours");
+    let given = Given::default();
+    let believe = |revoked: &str| {
+        let believed = given.believe(ours.pem.as_bytes(), revoked.as_bytes());
+        believed.expect("they are files");
+    };
+    believe("");
+    // The certificate has ended since the handshake, which does not end the connection.
+    let web = ours.sign(|params| params.not_after = date_time_ymd(2020, 1, 1));
+    let handshake =
+        Duration::from_secs(date_time_ymd(2019, 12, 31).unix_timestamp().unsigned_abs());
+    let chain = [web.certificate.der().clone()];
+    let checker = CertificateChecker {
+        authorities: authority(1),
+        given: given.clone(),
+    };
+    let caller = PeerIdentity::of(Some(&chain), handshake, &checker);
+    assert_eq!(caller.user(), User::Certified("cert:web"));
+    believe("");
+    assert_eq!(caller.user(), User::Certified("cert:web"));
+    believe(&ours.revoked());
+    assert!(matches!(caller.user(), User::Refused(_)));
+    believe("");
+    assert_eq!(caller.user(), User::Certified("cert:web"));
+    given.believe(b"", b"").expect("nothing is believed");
+    assert!(matches!(caller.user(), User::Refused(_)));
+}
+
+/// A tool renews a certificate of eight hours shortly before its end, and a person one of a year.
+#[test]
+fn a_certificate_ends_soon_in_its_last_quarter_or_month() {
+    let ours = Company::new("ours");
+    let given = Given::default();
+    let hours = |hours: u64| Duration::from_secs(hours * 3_600);
+    let now = date_time_ymd(1970, 1, 1) + clock::since_1970();
+    for (valid, left, is_soon) in [
+        (8, 1, true),
+        (8, 3, false),
+        (365 * 24, 20 * 24, true),
+        (365 * 24, 40 * 24, false),
+    ] {
+        let pair = ours.sign(|params| {
+            params.not_after = now + hours(left);
+            params.not_before = params.not_after - hours(valid);
+        });
+        let (certificate, key) = (pair.certificate.pem(), pair.key.serialize_pem());
+        let served = given.serve(certificate.as_bytes(), key.as_bytes());
+        served.expect("they match");
+        let soon = given.ends_soon();
+        assert_eq!(soon.is_some(), is_soon, "{left} of {valid} hours");
+        assert!(soon.is_none_or(|soon| soon <= hours(left)));
+    }
+}
+
+#[test]
+fn a_pair_is_served_only_if_it_matches() {
+    let ours = Company::new("ours");
+    let (first, second) = (ours.sign(|_| {}), ours.sign(|_| {}));
+    let given = Given::default();
+    let (certificate, key) = (first.certificate.pem(), first.key.serialize_pem());
+    given
+        .serve(certificate.as_bytes(), key.as_bytes())
+        .expect("they match");
+    let served = given.pair().expect("it is served");
+    assert!(given.ends().expect("it ends") > clock::since_1970());
+    let other = second.key.serialize_pem();
+    let cases: [(&str, &str, GivenError); 3] = [
+        (&certificate, &other, GivenError::NoPair),
+        (&certificate, &certificate, GivenError::NoKey),
+        ("", &key, GivenError::NoCertificate),
+    ];
+    for (certificate, key, wanted) in cases {
+        let refused = given.serve(certificate.as_bytes(), key.as_bytes());
+        assert_eq!(refused, Err(wanted));
+        assert!(Arc::ptr_eq(
+            &given.pair().expect("the old one stays"),
+            &served
+        ));
+    }
+    assert_eq!(
+        given.believe(b"nothing", b""),
+        Err(GivenError::NoCertificate)
+    );
+    assert_eq!(given.believe(b"", b"nothing"), Err(GivenError::NoList));
+}

@@ -1,0 +1,146 @@
+//! Makes a backup from the data directory of a stopped server, which needs no majority.
+
+use super::mark_of;
+use crate::console::progress::Progress;
+use crate::data_dir::open;
+use crate::token_key;
+use std::fs::{self, File};
+use std::io::{self, Seek as _, Write as _};
+use std::path::{Path, PathBuf};
+use std::time::{Duration, UNIX_EPOCH};
+use tenure_core::base::ids::{ClusterId, Seed, SnapshotId};
+use tenure_core::config::{Membership, Shared};
+use tenure_core::entry::EntryKind;
+use tenure_core::machine::Machine;
+use tenure_core::replica::record::Recovered;
+use tenure_core::wal::backup::{BackupHeader, HEADER_BYTES};
+use tenure_core::wal::snapshot::Encoder;
+use tenure_disk::{DiskError, Opening};
+use tenure_rt::clock;
+
+/// Why a data directory gives no backup.
+#[derive(Debug, thiserror::Error)]
+pub enum SurvivorError {
+    /// The directory has no state.
+    #[error("{0} contains no server data")]
+    Empty(PathBuf),
+    /// A server runs on the directory.
+    #[error("{0}: stop the server first, or leave out --data to ask the running cluster")]
+    InUse(DiskError),
+    /// This user may not read the directory.
+    #[error("{0}. Run the command as the user that runs the server, or as root")]
+    Denied(DiskError),
+    /// The directory is damaged or unreadable.
+    #[error("{0}. Use the data directory of another server, or an earlier backup")]
+    Data(String),
+    /// The backup can't be written.
+    #[error(transparent)]
+    Io(#[from] io::Error),
+}
+
+impl From<DiskError> for SurvivorError {
+    fn from(error: DiskError) -> Self {
+        match error {
+            DiskError::NotFormatted(dir) => Self::Empty(dir),
+            DiskError::InUse(_) => Self::InUse(error),
+            error if error.is_denied() => Self::Denied(error),
+            error => Self::Data(error.to_string()),
+        }
+    }
+}
+
+/// Writes a backup of all that the stopped server in `dir` has into the empty file `to`, and changes
+/// nothing in `dir`. Returns a warning if the backup may lack changes that the server had stored.
+///
+/// # Errors
+///
+/// See [`SurvivorError`].
+pub fn save_from(dir: &Path, to: &mut File) -> Result<Option<String>, SurvivorError> {
+    let empty = || SurvivorError::Empty(dir.to_owned());
+    let opening = Opening::begin_reading(dir)?;
+    let has_log_end = open::check_has_log_end(dir, &opening);
+    let superblock = opening.superblock().clone();
+    let cluster = superblock.identity.cluster;
+    // A restore refuses a clock that is earlier than `taken`. So a clock that was set back must not
+    // give this time, or the new fences would begin just above those of this server.
+    let taken = clock::since_1970().max(last_write(dir).unwrap_or_default());
+    let seed = Seed::new(getrandom::u64().map_err(io::Error::from)?);
+    let (mut log, recovered, restored) = open::read(opening, seed)?;
+    let mut machine = match restored {
+        Some(restored) => restored.machine,
+        None => Machine::seeded(seed).in_cluster(genesis(dir, &superblock.config)?),
+    };
+    while machine.applied() < recovered.decided {
+        let entries = log.load(machine.applied().next(), recovered.decided)?;
+        assert!(!entries.is_empty(), "recovery found every decided entry");
+        for entry in entries {
+            machine.apply(machine.applied().next(), &entry, &mut Vec::new());
+        }
+    }
+    let undecided = apply_accepted(&mut machine, &recovered);
+    if machine.applied().get() == 0 {
+        return Err(empty());
+    }
+    let secrets = token_key::read(&token_key::in_data(dir));
+    to.write_all(&[0; HEADER_BYTES])?;
+    let header = BackupHeader {
+        cluster,
+        id: write_snapshot(&mut machine, cluster, to)?,
+        taken,
+        token_key: secrets.ok().as_ref().map(mark_of),
+        undecided,
+    };
+    to.rewind()?;
+    to.write_all(&header.encode())?;
+    let warning = |error| format!("{error}. The backup may lack the last changes of this server");
+    Ok(log.check_end().and(has_log_end).err().map(warning))
+}
+
+/// When the log in the data directory `dir` was last written, since 1970.
+fn last_write(dir: &Path) -> Option<Duration> {
+    let files = fs::read_dir(dir.join("wal")).ok()?;
+    let times = files.filter_map(|file| file.ok()?.metadata().ok()?.modified().ok());
+    times.max()?.duration_since(UNIX_EPOCH).ok()
+}
+
+fn genesis(dir: &Path, config: &[u8]) -> Result<Shared, SurvivorError> {
+    let invalid = |error| SurvivorError::Data(format!("{}: {error}", dir.display()));
+    Shared::parse(config).map_err(invalid)
+}
+
+/// Applies the entries that the server accepted, as a new leader would. Returns how many of them are
+/// not known to be decided. The log records decisions only now and then, so most of those were
+/// answered, too.
+fn apply_accepted(machine: &mut Machine, recovered: &Recovered) -> u64 {
+    // An epoch began here when all of the one before was decided and durable (rule 29).
+    let base = recovered.membership.as_ref().map(Membership::base);
+    let mut undecided = 0;
+    for found in &recovered.accepted {
+        let open = found.ballot.filter(|_| Some(found.slot) > base);
+        // Nothing counts behind the stop-sign of its epoch. The sign itself only changes the voters.
+        let is_void = open.is_some_and(|ballot| {
+            ballot.epoch < machine.shared().epoch() || found.entry.kind() == EntryKind::Stop
+        });
+        if is_void || found.slot != machine.applied().next() {
+            break;
+        }
+        machine.apply(found.slot, &found.entry, &mut Vec::new());
+        if open.is_some() || undecided > 0 {
+            undecided += 1;
+        }
+    }
+    undecided
+}
+
+fn write_snapshot(machine: &mut Machine, of: ClusterId, to: &mut File) -> io::Result<SnapshotId> {
+    let (mut encoder, header) = Encoder::begin(of, machine.applied());
+    to.write_all(&header)?;
+    let mut progress = Progress::of_bytes("Saving the backup", None);
+    let (id, _) = machine.write_snapshot(|_, chunk| {
+        progress.add(chunk.len());
+        to.write_all(&encoder.chunk(chunk))?;
+        to.write_all(chunk)
+    })?;
+    to.write_all(&encoder.finish(id.hash).0)?;
+    Ok(id)
+}

@@ -1,0 +1,9 @@
+//! The files of a data directory that the server itself reads and writes.
+
+pub(crate) mod bootstrap_file;
+pub(crate) mod disk_usage;
+pub(crate) mod file_log;
+pub(crate) mod members_file;
+pub(crate) mod open;
+pub(crate) mod permissions;
+pub(crate) mod small_files;

@@ -1,0 +1,158 @@
+//! Connects the host's log to the files of the disk crate, so that neither crate depends on the
+//! other.
+
+use bytes::Bytes;
+use std::io;
+use tenure_core::base::ids::{Ballot, RecordNo, Slot, SnapshotId};
+use tenure_core::base::level::Level;
+use tenure_core::config::Membership;
+use tenure_core::entry::Entry;
+use tenure_core::machine::snapshot::Restore;
+use tenure_core::node::input::Space;
+use tenure_core::node::output::Received;
+use tenure_core::replica::record::Record;
+use tenure_core::wal::writer::AppendError;
+use tenure_disk::{Disk, DiskError, Sealed, SnapshotFiles, Truncation};
+use tenure_host::{Appended, DiskJob, Group, Keeper, Kept, Log};
+
+/// The log in a data directory. It also has the snapshots until the host takes those.
+pub(crate) struct FileLog {
+    disk: Disk,
+    snapshots: Option<SnapshotFiles>,
+}
+
+impl FileLog {
+    pub(crate) const fn new(disk: Disk, keeper: SnapshotFiles) -> Self {
+        let snapshots = Some(keeper);
+        Self { disk, snapshots }
+    }
+}
+
+/// The snapshots in a data directory.
+struct FileKeeper {
+    files: SnapshotFiles,
+    /// Restores a peer's snapshot while it is written.
+    restoring: Option<Restore>,
+}
+
+/// A sealed group of records.
+pub(crate) struct FileGroup(Sealed);
+
+impl Log for FileLog {
+    type Group = FileGroup;
+    type Truncation = Truncation;
+
+    fn append(&mut self, number: RecordNo, record: &Record) -> io::Result<Appended> {
+        match self.disk.append(number, record) {
+            Ok(()) => Ok(Appended::Yes),
+            Err(DiskError::Append(AppendError::Full)) => Ok(Appended::GroupFull),
+            Err(DiskError::Full { .. }) => Ok(Appended::NoRoom),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    fn waits_for_segment(&mut self, record: Option<&Record>) -> bool {
+        self.disk.waits_for_segment(record)
+    }
+
+    fn space(&mut self) -> io::Result<Space> {
+        Ok(self.disk.space()?)
+    }
+
+    fn keeper(&mut self) -> Option<Box<dyn Keeper<Truncation>>> {
+        let files = self.snapshots.take()?;
+        let restoring = None;
+        Some(Box::new(FileKeeper { files, restoring }))
+    }
+
+    fn begin_truncate(
+        &mut self,
+        upto: Slot,
+        snapshot: SnapshotId,
+    ) -> io::Result<Option<Truncation>> {
+        Ok(self.disk.begin_truncate(upto, snapshot)?)
+    }
+
+    fn end_truncate(&mut self, truncation: Truncation) {
+        self.disk.end_truncate(truncation);
+    }
+
+    fn seal(&mut self) -> io::Result<FileGroup> {
+        Ok(FileGroup(self.disk.seal()?))
+    }
+
+    fn promise(&mut self, ballot: Ballot, membership: Option<Membership>) -> DiskJob<()> {
+        let writer = self.disk.superblock_writer();
+        Box::new(move || Ok(writer.promise(ballot, membership)?))
+    }
+
+    fn store_level(&mut self, level: Level) -> DiskJob<()> {
+        let writer = self.disk.superblock_writer();
+        Box::new(move || Ok(writer.store_level(level)?))
+    }
+
+    fn close(&mut self) -> io::Result<()> {
+        Ok(self.disk.close()?)
+    }
+
+    fn load(&mut self, from: Slot, upto: Slot) -> DiskJob<Vec<Entry>> {
+        let read = self.disk.plan_read(from, upto);
+        Box::new(move || Ok(read?.run()?))
+    }
+}
+
+impl Keeper<Truncation> for FileKeeper {
+    fn chunk(&mut self, slot: Slot, index: u32, bytes: &Bytes) -> io::Result<()> {
+        if index == 0 && self.restoring.as_ref().is_some_and(Restore::has_begun) {
+            self.restoring = None; // the snapshot was abandoned
+        }
+        if let Some(restoring) = &mut self.restoring {
+            // An error is reported at the end of the snapshot.
+            drop(restoring.chunk(bytes));
+        }
+        Ok(self.files.chunk(slot, index, bytes)?)
+    }
+
+    fn receive(&mut self, received: Received) {
+        self.restoring = Some(received.restore());
+    }
+
+    fn give_up(&mut self) -> io::Result<()> {
+        self.restoring = None;
+        Ok(self.files.give_up()?)
+    }
+
+    fn done(&mut self, id: SnapshotId, chunks: u32, keep: &[SnapshotId]) -> io::Result<Kept> {
+        let machine = match self.restoring.take().map(Restore::finish).transpose() {
+            Ok(machine) => machine.map(Box::new),
+            Err(error) => {
+                self.give_up()?;
+                return Ok(Kept::Bad(error.to_string()));
+            }
+        };
+        Ok(match (self.files.done(id, chunks, keep)?, machine) {
+            (tenure_disk::Kept::Durable, None) => Kept::Durable,
+            (tenure_disk::Kept::Durable, Some(machine)) => Kept::Restored(machine),
+            (tenure_disk::Kept::GivenUp(why), _) => Kept::GivenUp(why),
+        })
+    }
+
+    fn load(&mut self, id: SnapshotId, index: u32) -> io::Result<Option<Bytes>> {
+        Ok(self.files.load(id, index)?)
+    }
+
+    fn truncate(&mut self, truncation: &mut Truncation) -> io::Result<()> {
+        Ok(self.files.truncate(truncation)?)
+    }
+
+    fn tidy(&mut self) -> io::Result<()> {
+        Ok(self.files.tidy()?)
+    }
+}
+
+impl Group for FileGroup {
+    fn sync(self) -> io::Result<()> {
+        self.0.sync()?;
+        Ok(())
+    }
+}

@@ -1,0 +1,120 @@
+//! Restores the state from the data directory: the newest snapshot, and the log after it.
+
+use crate::console::progress::Progress;
+use crate::data_dir::{members_file, permissions};
+use crate::first_start;
+use crate::server::StartError;
+use std::path::Path;
+use tenure_core::base::ids::{Ballot, Seed};
+use tenure_core::config::Shared;
+use tenure_core::machine::snapshot::Restore;
+use tenure_core::machine::{Form, Limits};
+use tenure_core::node::storage::snapshots::Restored;
+use tenure_core::replica::record::Recovered;
+use tenure_core::wal::superblock::Superblock;
+use tenure_disk::{Disk, DiskError, DiskOptions, Opening, Owner, SnapshotFiles, StoredLog};
+use tenure_rt::clock;
+
+/// An open data directory, with the state that its log and its newest snapshot hold.
+type Opened = (Disk, SnapshotFiles, Recovered, Option<Restored>);
+
+/// Opens the data directory, which must belong to this owner.
+pub(crate) fn open(dir: &Path, owner: Owner, seed: Seed) -> Result<Opened, StartError> {
+    let options = DiskOptions {
+        since_1970: clock::since_1970(),
+        ..DiskOptions::default()
+    };
+    let mut opening = Opening::begin(dir, owner, options)?;
+    let newest = opening.newest().map(tracing::field::display);
+    tracing::info!(newest, "the data directory is being opened");
+    check_has_log_end(dir, &opening)?;
+    // Version 0.1 makes neither file at its first start, and this one makes `peers` first.
+    let has_peers = opening.knows_log_end();
+    members_file::open_peers(dir, opening.superblock().identity, has_peers)?;
+    if !opening.knows_log_end() && opening.superblock().promised > Ballot::ZERO {
+        tracing::warn!(
+            "the file log-end is missing, as in data of version 0.1: this start can't check whether the log has lost its end"
+        );
+    }
+    let restored = opening.beside_log(|opening| {
+        let restored = restore(opening, seed, form_of(opening.superblock()))?;
+        if let Some(Restored { id, .. }) = &restored {
+            tracing::info!(%id, "the newest snapshot is being restored");
+        }
+        Ok::<_, DiskError>(restored)
+    })?;
+    let (disk, keeper, recovered) = opening.finish()?;
+    tracing::info!(decided = %recovered.decided, bytes = recovered.bytes, "the log is being checked");
+    permissions::close_to_others(dir);
+    Ok((disk, keeper, recovered, restored))
+}
+
+/// Reads the whole state from a data directory that was opened for reading. A quorum-only server
+/// keeps no locks in memory, but its disk has them all.
+pub(crate) fn read(
+    mut opening: Opening,
+    seed: Seed,
+) -> Result<(StoredLog, Recovered, Option<Restored>), DiskError> {
+    let restored = opening.beside_log(|opening| restore(opening, seed, Form::Full))?;
+    let (log, recovered) = opening.finish_reading()?;
+    Ok((log, recovered, restored))
+}
+
+/// Checks the data of a stopped server as its start would, and changes nothing. Returns whether
+/// there is any. A server may start meanwhile, and then an error means nothing.
+///
+/// # Errors
+///
+/// A server runs on the directory, or could not start with it.
+pub fn check_data(dir: &Path) -> Result<bool, StartError> {
+    let mut opening = match Opening::begin_checking(dir) {
+        Err(DiskError::NotFormatted(_)) => return Ok(false),
+        opening => opening?,
+    };
+    first_start::check_not_superseded(dir)?;
+    let has_log_end = check_has_log_end(dir, &opening);
+    members_file::load_peers(dir, opening.superblock().identity, opening.knows_log_end())?;
+    opening.read_snapshot(|_| Ok(()))?;
+    opening.finish_reading()?.0.check_end().and(has_log_end)?;
+    Ok(true)
+}
+
+/// A server that has stored a level and made a promise has written `log-end` before. To a reader a
+/// damaged file is unknown too, so [`StoredLog::check_end`] comes first.
+pub(crate) fn check_has_log_end(dir: &Path, opening: &Opening) -> Result<(), DiskError> {
+    let stored = opening.superblock();
+    if !opening.knows_log_end() && stored.level.is_stored() && stored.promised > Ballot::ZERO {
+        return Err(DiskError::FileMissing(dir.join("log-end")));
+    }
+    Ok(())
+}
+
+fn restore(opening: &mut Opening, seed: Seed, form: Form) -> Result<Option<Restored>, DiskError> {
+    let Some(id) = opening.newest() else {
+        return Ok(None);
+    };
+    let mut restore = Restore::new(id, Limits::default(), seed).in_form(form);
+    let mut progress = Progress::of_bytes("Loading the snapshot", None);
+    let take = |chunk: &[u8]| {
+        progress.add(chunk.len());
+        restore.chunk(chunk).map_err(|error| error.to_string())
+    };
+    let chunks = opening.read_snapshot(take)?;
+    let machine = restore.finish();
+    let machine = machine.map_err(|error| opening.refuse(error.to_string()))?;
+    Ok(Some(Restored {
+        id,
+        chunks,
+        machine,
+        older: opening.older(),
+    }))
+}
+
+/// The part of the state that this server keeps in the epoch of its superblock.
+fn form_of(superblock: &Superblock) -> Form {
+    let membership = superblock.membership.clone();
+    // An unreadable configuration is reported later, when the first configuration itself is needed.
+    let genesis = || Shared::parse(&superblock.config).map(|genesis| genesis.membership());
+    let membership = membership.map_or_else(genesis, Ok).unwrap_or_default();
+    Form::of(&membership, superblock.identity.node)
+}

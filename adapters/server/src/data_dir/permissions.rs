@@ -1,0 +1,47 @@
+//! Closes what a server keeps in its data directory to other accounts. New files are created so; an
+//! earlier version or a copy may have left others.
+//!
+//! The directory itself and the token key stay as they are: an operator may have made them, and
+//! chosen who may read them.
+
+use crate::data_dir::members_file;
+use std::fs::{self, Permissions};
+use std::io;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+
+/// The rights of the group and of all others.
+const OTHERS: u32 = 0o077;
+
+/// Takes the rights of other accounts from the server's own files and folders in `dir`.
+pub(crate) fn close_to_others(dir: &Path) {
+    for name in tenure_disk::NAMES.iter().chain(&members_file::NAMES) {
+        let path = dir.join(name);
+        if let Err(error) = close_with_content(&path) {
+            let path = path.display();
+            tracing::warn!(%error, "other accounts can't be denied access to {path}: make the user that runs the server its owner");
+        }
+    }
+}
+
+fn close_with_content(path: &Path) -> io::Result<()> {
+    close(path)?;
+    if path.is_dir() {
+        for entry in fs::read_dir(path)? {
+            close(&entry?.path())?;
+        }
+    }
+    Ok(())
+}
+
+fn close(path: &Path) -> io::Result<()> {
+    let mode = match fs::metadata(path) {
+        // The next segment may get its name at this moment.
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+        found => found?.permissions().mode(),
+    };
+    if mode & OTHERS == 0 {
+        return Ok(());
+    }
+    fs::set_permissions(path, Permissions::from_mode(mode & !OTHERS))
+}

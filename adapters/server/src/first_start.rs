@@ -1,0 +1,214 @@
+//! The first start of a server, which creates a data directory with an owner.
+//!
+//! An empty directory may belong to a new cluster, to a new member, or to a server whose disk was
+//! lost. Only the operator knows which. So `[members]`, `--bootstrap`, `--restore`, `[join]` or
+//! `--dev` must say it.
+
+use crate::backup::Backup;
+use crate::console::progress;
+use crate::data_dir::{bootstrap_file, members_file};
+use crate::join;
+use crate::server::StartError;
+use crate::settings::{ClusterSource, Settings, TokenKey};
+use crate::token_key::{self, TokenKeyError};
+use std::io;
+use std::path::Path;
+use tenure_core::base::ids::{ClusterId, Incarnation, NodeId};
+use tenure_core::base::level::Level;
+use tenure_core::config::bootstrap::Bootstrap;
+use tenure_core::config::{Config, Member, Shared};
+use tenure_core::machine::Machine;
+use tenure_core::node::Secrets;
+use tenure_disk::{DirectoryLock, Disk, DiskOptions, Owner};
+use tenure_rt::net::{Dialer, Listener};
+use tenure_rt::select;
+use tenure_rt::sync::watch;
+use tenure_tcp::native;
+
+pub use other_cluster::OtherClusterError;
+pub(crate) use other_cluster::{check_not_superseded, mark_superseded, watch_for_successor};
+
+mod other_cluster;
+
+/// The number of a server that founds a cluster alone.
+const FOUNDER: NodeId = NodeId::new(1);
+
+/// Where peers and clients connect while a server founds a cluster.
+pub(crate) struct BootstrapListeners<'l> {
+    pub(crate) for_peers: &'l Listener,
+    pub(crate) for_clients: &'l Listener,
+    /// Connects to the other servers.
+    pub(crate) dialer: Dialer,
+    /// A text that says for which servers this one waits.
+    pub(crate) waits: &'l watch::Sender<String>,
+}
+
+/// The owner of the data directory. Determines one if there is no data yet.
+pub(crate) async fn owner(
+    settings: &Settings,
+    lobby: BootstrapListeners<'_>,
+) -> Result<Owner, StartError> {
+    let dir = &settings.data;
+    if let Some(owner) = Disk::owner(dir)? {
+        return with_data(settings, owner, &lobby.dialer).await;
+    }
+    let mut restored = None;
+    let (node, genesis, incarnation) = match &settings.origin {
+        ClusterSource::Listed(config) | ClusterSource::Dev(config)
+            if config.members().len() > 1 =>
+        {
+            let incarnation = found_together(settings, config, lobby).await?;
+            (config.me(), config.shared().clone(), incarnation)
+        }
+        // The server's disk may have been lost. Then no other server could say that the cluster
+        // exists already.
+        ClusterSource::Listed(_) => return Err(StartError::Alone(dir.clone())),
+        ClusterSource::Bootstrap(Some(config)) | ClusterSource::Dev(config) => {
+            (config.me(), config.shared().clone(), draw()?)
+        }
+        ClusterSource::Bootstrap(None) => {
+            let genesis = found_alone(ClusterId(random()?), &settings.member)?;
+            (FOUNDER, genesis, draw()?)
+        }
+        ClusterSource::Restore(file) => {
+            let (genesis, state) = restore(settings, file)?;
+            restored = Some(state);
+            (FOUNDER, genesis, draw()?)
+        }
+        ClusterSource::Join(how) => {
+            let ours = known_key(settings)?;
+            let joined =
+                join::join(how, &settings.member, ours.as_ref(), settings.require_keys).await?;
+            if let (None, Some(received), TokenKey::Own(path)) =
+                (&ours, &joined.token_key, &settings.token_key)
+            {
+                token_key::keep(path, received)?;
+            }
+            members_file::save(dir, &joined.config);
+            (joined.node, joined.genesis, draw()?)
+        }
+        ClusterSource::Remembered => return Err(StartError::Empty(dir.clone())),
+    };
+    let cluster = genesis.cluster();
+    let owner = Owner { cluster, node };
+    // A server that joins learns the level from the log. Its cluster may still step back.
+    let joins = matches!(settings.origin, ClusterSource::Join(_));
+    let options = DiskOptions {
+        level: if joins { Level::FIRST } else { Level::LATEST },
+        ..DiskOptions::default()
+    };
+    other_cluster::forget_superseded(dir)?;
+    let (identity, config) = (owner.identity(incarnation), genesis.encode());
+    let format = |state| Disk::format_with(dir, identity, config, state, &options);
+    match restored.as_mut() {
+        Some(state) => progress::during("Restoring the backup", || format(Some(state)))?,
+        None => format(None)?,
+    }
+    bootstrap_file::remove(dir);
+    if !joins && restored.is_none() {
+        let members = genesis.members().len();
+        tracing::info!(%cluster, members, "a new cluster is founded, without any locks");
+    }
+    Ok(owner)
+}
+
+/// The expected owner of a data directory that belongs to `found`, if the settings fit it.
+async fn with_data(
+    settings: &Settings,
+    found: Owner,
+    dialer: &Dialer,
+) -> Result<Owner, StartError> {
+    let dir = &settings.data;
+    bootstrap_file::remove(dir);
+    check_not_superseded(dir)?;
+    match &settings.origin {
+        ClusterSource::Bootstrap(_) => Err(StartError::NotEmpty(dir.clone())),
+        ClusterSource::Restore(_) => Err(StartError::RestoreOver(dir.clone())),
+        // A server that has replaced a listed member keeps its file, but has a later number.
+        ClusterSource::Listed(config)
+            if found.cluster == config.cluster() && found.node > config.shared().node_last() =>
+        {
+            Ok(found)
+        }
+        ClusterSource::Listed(config) | ClusterSource::Dev(config) => Ok(Owner {
+            cluster: config.cluster(),
+            node: config.me(),
+        }),
+        ClusterSource::Join(how) => {
+            other_cluster::check_invitation((dir, found.cluster), how, dialer).await?;
+            Ok(found)
+        }
+        ClusterSource::Remembered => Ok(found),
+    }
+}
+
+/// The token key, if it exists before this server has data. An invited server gets it with the
+/// answer to its join. A server that founds a cluster alone makes it later.
+pub(crate) fn known_key(settings: &Settings) -> Result<Option<Secrets>, TokenKeyError> {
+    match &settings.token_key {
+        TokenKey::Own(path) if !path.exists() => Ok(None),
+        key => token_key::load(key).map(Some),
+    }
+}
+
+/// The first configuration and state of a new cluster, from a backup. The operator must provide a
+/// token key: with a new one that was made by mistake, no API key would work.
+fn restore(settings: &Settings, file: &Path) -> Result<(Shared, Machine), StartError> {
+    let backup = Backup::read(file)?;
+    let no_key = || StartError::RestoreKey(settings.token_key.path().to_owned());
+    let secrets = known_key(settings)?.ok_or_else(no_key)?;
+    let cluster = backup.header().cluster.successor(random()?);
+    let genesis = found_alone(cluster, &settings.member)?;
+    let state = backup.restore(&genesis, &secrets)?;
+    Ok((genesis, state))
+}
+
+/// Waits until all members of the list are there and agree, and stores the IDs of their data
+/// directories. Returns that of this server.
+async fn found_together(
+    settings: &Settings,
+    config: &Config,
+    lobby: BootstrapListeners<'_>,
+) -> Result<Incarnation, StartError> {
+    // Fail for a missing key before waiting for other servers.
+    token_key::load(&settings.token_key)?;
+    let dir = &settings.data;
+    tenure_disk::create_private_folder(dir)?;
+    let lock = DirectoryLock::take(dir)?;
+    let kept = bootstrap_file::load(dir)?;
+    let bootstrap = Bootstrap::begin(config.clone(), kept, draw()?)?;
+    let incarnation = bootstrap.record().incarnation;
+    let keep = |record: &_| bootstrap_file::keep(dir, record);
+    let founders = select! { biased;
+        founders = tenure_tcp::found((lobby.for_peers, lobby.dialer), bootstrap, keep, lobby.waits) => founders?,
+        never = native::turn_away(lobby.for_clients, lobby.waits.subscribe()) => match never {},
+    };
+    // Store this before the data directory belongs to a cluster, because it decides later which
+    // servers may connect.
+    members_file::save_peers(dir, &founders.others(config.me()))?;
+    drop(lock);
+    Ok(incarnation)
+}
+
+/// Draws a random ID for a data directory.
+fn draw() -> io::Result<Incarnation> {
+    Ok(Incarnation::new(getrandom::u64()?))
+}
+
+fn random<const BYTES: usize>() -> io::Result<[u8; BYTES]> {
+    let mut bytes = [0; BYTES];
+    getrandom::fill(&mut bytes)?;
+    Ok(bytes)
+}
+
+/// The first configuration of a cluster with this server as its only member.
+fn found_alone(cluster: ClusterId, member: &Member) -> Result<Shared, StartError> {
+    let member = Member {
+        node: FOUNDER,
+        ..member.clone()
+    };
+    Shared::genesis(cluster, vec![member]).map_err(StartError::Founder)
+}
+
+#[cfg(test)]
+mod tests;

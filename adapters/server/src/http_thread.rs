@@ -1,0 +1,141 @@
+//! Runs HTTP on its own thread and runtime, so that parsing requests does not delay the node.
+
+use crate::console::catch_up;
+use crate::security::cert_folder::CertificateFolder;
+use crate::security::key_rotation::Rotation;
+use std::io;
+use std::net::SocketAddr;
+use std::time::Duration;
+use tenure_http::{ServeError, Served};
+use tenure_rt::net::Listener;
+use tenure_rt::sync::{oneshot, watch};
+use tenure_rt::tls::TlsAcceptor;
+use tenure_rt::{block_on, clock, select, spawn};
+
+/// How long clients may take to receive their last answers when the server stops.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The work of the HTTP thread when the server is ready.
+type HttpTasks = (Served, Rotation);
+
+/// How to make handshakes: with TLS or without. None until this is known.
+type Greeting = Option<Option<TlsAcceptor>>;
+
+/// An HTTP listener before the server is ready.
+pub(crate) struct Web {
+    /// How to make handshakes. Until this is known, connections wait.
+    greets: watch::Sender<Greeting>,
+    serve: oneshot::Sender<HttpTasks>,
+    waits: watch::Sender<String>,
+    ended: oneshot::Receiver<()>,
+}
+
+/// A thread that serves HTTP. The channel carries no message, and closes when the thread ends.
+pub(crate) struct Serving(oneshot::Receiver<()>);
+
+impl Web {
+    /// Listens at `address`, and checks the certificates in `folder`. Both must not delay the node.
+    pub(crate) async fn listen(
+        address: SocketAddr,
+        folder: Option<CertificateFolder>,
+    ) -> io::Result<Self> {
+        let (tell, listens) = oneshot::channel();
+        let (serve, what) = oneshot::channel();
+        let (greets, greeting) = watch::channel(None);
+        let (waits, why) = watch::channel(String::new());
+        let (end, ended) = oneshot::channel();
+        std::thread::Builder::new()
+            .name("http".to_owned())
+            .spawn(move || {
+                let served = block_on(async {
+                    if let Some(folder) = folder {
+                        drop(spawn(folder.follow()));
+                    }
+                    run(address, tell, (greeting, what), why).await
+                });
+                if let Ok(Err(error)) | Err(error) = served {
+                    tracing::error!(%error, "the HTTP server has stopped");
+                }
+                drop(end);
+            })?;
+        let gone = || io::Error::other("the HTTP thread has ended");
+        listens.await.unwrap_or_else(|_| Err(gone()))?;
+        Ok(Self {
+            greets,
+            serve,
+            waits,
+            ended,
+        })
+    }
+
+    /// Makes handshakes from now on, with TLS if there is an acceptor.
+    pub(crate) fn greeting(self, acceptor: Option<TlsAcceptor>) -> Self {
+        self.greets.send_replace(Some(acceptor));
+        self
+    }
+
+    /// What this server waits for before it is ready. Clients get this text as soon as it is not
+    /// empty.
+    pub(crate) const fn waits(&self) -> &watch::Sender<String> {
+        &self.waits
+    }
+
+    /// Starts to serve requests, and to follow the file of the token key.
+    pub(crate) fn serve(self, served: Served, rotation: Rotation) -> Serving {
+        if self.serve.send((served, rotation)).is_err() {
+            tracing::error!("the HTTP thread has ended");
+        }
+        Serving(self.ended)
+    }
+}
+
+impl Serving {
+    /// After the node has stopped, waits until all waiting clients have their answers.
+    pub(crate) async fn end(self) {
+        let ended = clock::timeout(CLOSE_TIMEOUT, self.0);
+        if ended.await.is_none() {
+            tracing::debug!("some HTTP clients were not told that the server stops");
+        }
+    }
+}
+
+async fn run(
+    address: SocketAddr,
+    tell: oneshot::Sender<io::Result<()>>,
+    (mut greeting, what): (watch::Receiver<Greeting>, oneshot::Receiver<HttpTasks>),
+    why: watch::Receiver<String>,
+) -> io::Result<()> {
+    let (told, listener) = match Listener::bind(address).await {
+        Ok(listener) => (tell.send(Ok(())), Some(listener)),
+        Err(error) => (tell.send(Err(error)), None),
+    };
+    // Without a listener there is nothing to do. The same applies if the caller has gone away
+    // meanwhile.
+    let (Some(listener), Ok(())) = (listener, told) else {
+        return Ok(());
+    };
+    let known = greeting.wait_for(Option::is_some).await;
+    let Ok(acceptor) = known.map(|known| known.clone()) else {
+        return Ok(());
+    };
+    let listener = listener.with_tls(acceptor.flatten());
+    let served = select! { biased;
+        served = what => served,
+        never = tenure_http::wait(&listener, why) => match never {},
+    };
+    let Ok((served, rotation)) = served else {
+        return Ok(());
+    };
+    drop(spawn(rotation.follow()));
+    let (config, dialer) = (served.config.clone(), served.dialer.clone());
+    drop(spawn(catch_up::show(
+        config,
+        dialer,
+        served.registry.clone(),
+    )));
+    match tenure_http::serve(listener, served).await {
+        // The server is stopping.
+        Ok(()) | Err(ServeError::Stopped(_)) => Ok(()),
+        Err(error) => Err(io::Error::other(error)),
+    }
+}

@@ -1,0 +1,282 @@
+//! Follows the file of the token key while the server runs, so that the key can be rotated. The
+//! server also compares its keys with those of the others.
+
+use crate::security::Security;
+use crate::settings::Settings;
+use crate::token_key;
+use std::path::PathBuf;
+use std::time::Duration;
+use tenure_core::base::ids::{NodeId, TraceId, ZoneId};
+use tenure_core::config::{Config, Principal};
+use tenure_core::node::input::{Query, Request, Timing};
+use tenure_core::node::output::Reply;
+use tenure_core::node::{Second, Secrets};
+use tenure_core::protocol::command::Client;
+use tenure_host::{LogInstant, NodeSender, Published, Replies, Stopped};
+use tenure_http::{Keyring, Keyrings};
+use tenure_rt::net::{Dialer, resolve};
+use tenure_rt::sync::{oneshot, watch};
+use tenure_rt::{clock, spawn};
+
+/// How long a server that starts waits for the IDs of the others' token keys.
+const START_PATIENCE: Duration = Duration::from_secs(1);
+
+/// The token keys that this server uses, and everything that depends on them.
+pub(crate) struct Rotation {
+    file: PathBuf,
+    secrets: Secrets,
+    security: Security,
+    config: Published,
+    sender: NodeSender,
+    told: watch::Sender<Keyring>,
+    look_every: Duration,
+    /// The content of the file when it was last read.
+    found: Option<Secrets>,
+    /// Whether all servers are known to compute tokens from the same key.
+    all_sign: bool,
+    /// Grants and sessions that began at or before this moment may have tokens of the old key. None
+    /// if the moment is unknown.
+    all_sign_since: Option<LogInstant>,
+    /// Whether all servers are known to have the same keys.
+    is_agreed: bool,
+    /// The last problem that was logged.
+    complaint: String,
+}
+
+impl Rotation {
+    /// Starts with these secrets. The second result follows all changes.
+    pub(crate) fn new(
+        settings: &Settings,
+        (secrets, security): (&Secrets, &Security),
+        config: &Published,
+        sender: &NodeSender,
+    ) -> (Self, Keyrings) {
+        let (told, keyrings) = watch::channel(security.keyring(secrets, false));
+        let rotation = Self {
+            file: settings.token_key.path().to_owned(),
+            secrets: secrets.clone(),
+            security: security.clone(),
+            config: config.clone(),
+            sender: sender.clone(),
+            told,
+            look_every: settings.look_every,
+            found: None,
+            all_sign: false,
+            all_sign_since: None,
+            is_agreed: false,
+            complaint: String::new(),
+        };
+        (rotation, Keyrings(keyrings))
+    }
+
+    /// Reads the file at intervals, until the server stops.
+    pub(crate) async fn follow(mut self) {
+        while self.look().await.is_ok() {}
+    }
+
+    async fn look(&mut self) -> Result<(), Stopped> {
+        clock::sleep(self.look_every).await;
+        let found = token_key::read(&self.file);
+        let before = std::mem::replace(&mut self.found, found.as_ref().ok().cloned());
+        let is_settled = before == self.found;
+        let complaint = match found {
+            Ok(secrets) if secrets == self.secrets => self.compare().await,
+            // While a file is written in parts, it may have only its first line for a moment, which
+            // is valid too.
+            Ok(secrets) if !is_settled && self.drops_a_key(&secrets) => String::new(),
+            Ok(secrets) => self.take(secrets).await?,
+            Err(error) => format!("{error}; the previous key stays in use"),
+        };
+        if !complaint.is_empty() && complaint != self.complaint {
+            tracing::warn!("{complaint}");
+        }
+        self.complaint = complaint;
+        self.count().await
+    }
+
+    fn drops_a_key(&self, next: &Secrets) -> bool {
+        let is_kept = |one| next.each().any(|kept| kept == one);
+        !self.secrets.each().all(is_kept)
+    }
+
+    /// Uses other secrets, if they have a key in common with the current ones. Returns the problem.
+    async fn take(&mut self, next: Secrets) -> Result<String, Stopped> {
+        let file = self.file.display();
+        let is_known = |one| self.secrets.each().any(|known| known == one);
+        if !next.each().any(is_known) {
+            return Ok(format!(
+                "token key {file} has nothing in common with the key in use, which stays in use until this server restarts. \
+                 `tenure token-key --add` changes the key without a restart"
+            ));
+        }
+        if goes_back(&self.secrets, &next) {
+            return Ok(format!(
+                "token key {file} is older than the keys in use, which stay in use until this server restarts: \
+                 copy the newest file of the other servers here"
+            ));
+        }
+        if let Err(error) = self.security.replace(&next) {
+            return Ok(format!("token key {file}: {error}"));
+        }
+        let authorities = self.security.authorities();
+        self.sender.rotate(next.clone(), authorities).await?;
+        let keyring = self.security.keyring(&next, false);
+        match next.second() {
+            None => tracing::info!(key = keyring.name(), "one token key is used"),
+            Some(_) => tracing::info!(
+                keys = keyring.name(),
+                "two token keys are accepted, and the first one signs"
+            ),
+        }
+        self.told.send_replace(keyring);
+        self.secrets = next;
+        (self.all_sign, self.all_sign_since, self.is_agreed) = (false, None, false);
+        Ok(String::new())
+    }
+
+    /// Asks the other servers for the IDs of their keys, until all have the same. Returns the
+    /// differences. After a change, the others have one interval to read their files.
+    async fn compare(&mut self) -> String {
+        if self.is_agreed {
+            return String::new();
+        }
+        let (config, ours) = (self.config.now(), token_key::id(&self.secrets));
+        let (mut all_sign, mut is_agreed, mut others_keys) = (true, true, Vec::new());
+        for (other, theirs) in ask_others(&config, &self.security.dialer()).await {
+            all_sign &= theirs.as_deref().map(token_key::signer) == Some(token_key::signer(&ours));
+            is_agreed &= theirs.as_ref() == Some(&ours);
+            if let Some(theirs) = theirs.filter(|theirs| *theirs != ours) {
+                let restart = match is_related(&theirs, &ours) {
+                    true => "",
+                    false => ", and restart that server",
+                };
+                others_keys.push(format!(
+                    "server {other} has another token key: copy the newer file to the other server{restart}"
+                ));
+            }
+        }
+        self.is_agreed = is_agreed;
+        if all_sign && !self.all_sign {
+            self.all_sign = true;
+            let keyring = self.security.keyring(&self.secrets, true);
+            self.told.send_replace(keyring);
+        }
+        others_keys.join("; ")
+    }
+
+    /// Counts the grants and sessions that need the old key. This starts when all servers compute
+    /// tokens from the new one, because until then there may be more.
+    async fn count(&mut self) -> Result<(), Stopped> {
+        let before = self.told.borrow().older;
+        let is_needed = self.secrets.second() == Some(Second::Old) && before != Some(0);
+        if !is_needed || !self.all_sign {
+            return Ok(());
+        }
+        if self.all_sign_since.is_none() && is_up_to_date(&self.sender).await? {
+            self.all_sign_since = Some(self.sender.age(None).await?.now);
+        }
+        if let Some(since) = self.all_sign_since {
+            let older = self.sender.age(Some(since)).await?.older;
+            self.told.send_modify(|told| told.older = Some(older));
+        }
+        Ok(())
+    }
+}
+
+/// Asks the other servers for the IDs of their token keys, all at the same time. An ID is None if the
+/// server does not answer.
+async fn ask_others(config: &Config, dialer: &Dialer) -> Vec<(NodeId, Option<String>)> {
+    let others = config.members().iter();
+    let others = others.filter(|member| member.node != config.me());
+    let asked = others.map(|member| {
+        let (dialer, http) = (dialer.clone(), member.http.clone());
+        let id = spawn(async move {
+            let address = resolve(&http).await.ok()?;
+            token_key::id_at(&dialer, address, &http).await
+        });
+        (member.node, id)
+    });
+    let asked: Vec<_> = asked.collect();
+    let mut ids = Vec::with_capacity(asked.len());
+    for (node, id) in asked {
+        ids.push((node, id.await.ok().flatten()));
+    }
+    ids
+}
+
+/// Whether servers with these IDs of token keys have a key in common.
+fn is_related(theirs: &str, ours: &str) -> bool {
+    let is_ours = |id| ours.split('+').any(|our| our == id);
+    theirs.split('+').any(is_ours)
+}
+
+/// Whether this server missed steps of a rotation, so that it would refuse tokens that the others
+/// compute, or they would refuse its own. A server that starts may have an old file, and no other
+/// server would refuse its connection. At least as many servers must differ from it as agree with
+/// it.
+pub(crate) async fn missed_steps(config: &Config, secrets: &Secrets, dialer: &Dialer) -> bool {
+    let asked = clock::timeout(START_PATIENCE, ask_others(config, dialer));
+    let theirs = asked.await.unwrap_or_default().into_iter();
+    is_outvoted(&token_key::id(secrets), theirs.filter_map(|(_, id)| id))
+}
+
+fn is_outvoted(ours: &str, theirs: impl Iterator<Item = String>) -> bool {
+    let (mut agree, mut differ) = (1, 0);
+    for theirs in theirs.filter(|theirs| is_related(theirs, ours)) {
+        let is_understood = is_related(token_key::signer(&theirs), ours)
+            && is_related(token_key::signer(ours), &theirs);
+        match is_understood {
+            true => agree += 1,
+            false => differ += 1,
+        }
+    }
+    differ >= agree
+}
+
+/// Whether `next` is from an earlier step of the rotation than `now`. With it, this server would
+/// refuse tokens that others compute, or accept a key that was dropped.
+fn goes_back(now: &Secrets, next: &Secrets) -> bool {
+    let (before, after) = (now.token_key(), next.token_key());
+    let (second, next_second) = (token_key::second_of(now), token_key::second_of(next));
+    if before == after {
+        return next.second() == Some(Second::Old) && second != next_second;
+    }
+    second != Some((Second::New, after)) && next_second != Some((Second::Old, before))
+}
+
+/// Whether this server has applied all commands that were decided before this call. They include all
+/// grants and sessions for which any server has computed a token.
+async fn is_up_to_date(sender: &NodeSender) -> Result<bool, Stopped> {
+    let (tell, told) = oneshot::channel();
+    let conn = sender.open(Box::new(ReplySink(Some(tell)))).await?;
+    let request = Request {
+        zone: ZoneId::default(),
+        principal: Principal::Itself,
+        client: Client::None,
+        trace: TraceId::default(),
+        from: None,
+        claimant: None,
+        timing: Timing::default(),
+        on_behalf_of: None,
+        ask: Query::Config.ask(false),
+    };
+    conn.insist(1, request).await;
+    let reply = told.await.map_err(|_| Stopped);
+    conn.close().await;
+    Ok(!matches!(reply?, Reply::Failed(_)))
+}
+
+/// Receives one reply.
+struct ReplySink(Option<oneshot::Sender<Reply>>);
+
+impl Replies for ReplySink {
+    fn deliver(&mut self, _: u64, reply: Reply) {
+        if let Some(tell) = self.0.take() {
+            // The caller may be gone.
+            drop(tell.send(reply));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

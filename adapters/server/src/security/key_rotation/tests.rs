@@ -1,0 +1,159 @@
+use super::{Rotation, is_outvoted};
+use crate::security::Security;
+use crate::settings::Settings;
+use crate::token_key;
+use std::path::Path;
+use std::time::Duration;
+use tenure_core::base::ids::{ClusterId, NodeId};
+use tenure_core::config::{Config, Member};
+use tenure_core::node::{Second, Secrets};
+use tenure_host::{NodeSender, publish};
+use tenure_http::Keyrings;
+use tenure_rt::block_on;
+use tenure_rt::tls::{Authorities, Given};
+
+const OLD: [u8; 32] = [1; 32];
+const NEW: [u8; 32] = [2; 32];
+
+fn added() -> Secrets {
+    Secrets::new(OLD).accepting(Second::New, NEW)
+}
+
+fn swapped() -> Secrets {
+    Secrets::new(NEW).accepting(Second::Old, OLD)
+}
+
+/// The first of some servers with these secrets. The others have no address for HTTP, so they cannot
+/// be asked.
+fn first_of(
+    servers: u64,
+    data: &Path,
+    secrets: &Secrets,
+    sender: &NodeSender,
+) -> (Rotation, Keyrings) {
+    let mut settings = Settings::dev(data, 7600);
+    settings.look_every = Duration::ZERO;
+    let members = (1..=servers).map(|number| Member {
+        node: NodeId::new(number),
+        peer: format!("127.0.0.1:{}", 7600 + number),
+        ..Member::default()
+    });
+    let config = Config::new(ClusterId([1; 16]), NodeId::new(1), members.collect());
+    let config = config.expect("it is right");
+    let security = Security::new(secrets, &config.members()[0], true, Given::default());
+    let security = security.expect("the key is good");
+    let (_, published) = publish(config);
+    Rotation::new(&settings, (secrets, &security), &published, sender)
+}
+
+/// Keys are named by letters here. The first one signs.
+#[test]
+fn a_server_starts_unless_it_missed_steps_of_a_rotation() {
+    let others = |theirs: &[&str]| theirs.iter().map(ToString::to_string).collect::<Vec<_>>();
+    let cases: [(&str, &[&str], bool); 10] = [
+        ("a", &[], false),
+        ("a", &["a", "a"], false),
+        // The others have taken the next step, or this server has.
+        ("a", &["a+b", "a+b"], false),
+        ("a+b", &["b+a", "b+a"], false),
+        ("b", &["b+a", "b+a"], false),
+        // It missed --swap, or --drop as well.
+        ("a", &["b+a"], true),
+        ("a+b", &["b", "b"], true),
+        // Another server has the old file.
+        ("b", &["a+b", "b"], false),
+        // A new key was put on all servers while they were stopped, or this one has a wrong file.
+        ("c", &["a", "a"], false),
+        ("c", &["", ""], false),
+    ];
+    for (ours, theirs, is_missed) in cases {
+        let found = is_outvoted(ours, others(theirs).into_iter());
+        assert_eq!(found, is_missed, "{ours} among {theirs:?}");
+    }
+}
+
+/// While a file is written in parts, it may have only its first line for a moment.
+#[test]
+fn a_key_is_dropped_only_when_two_looks_in_a_row_find_the_same_file() {
+    let folder = tempfile::tempdir().expect("there is room");
+    let file = token_key::in_data(folder.path());
+    let (both, only) = (swapped(), Secrets::new(NEW));
+    let (sender, _inbox) = NodeSender::new();
+    let (mut rotation, _keyrings) = first_of(2, folder.path(), &both, &sender);
+    block_on(async {
+        for (found, used) in [
+            (&only, &both),
+            (&both, &both),
+            (&only, &both),
+            (&only, &only),
+        ] {
+            std::fs::write(&file, token_key::text(found)).expect("there is room");
+            rotation.look().await.expect("the node runs");
+            assert_eq!(rotation.secrets, *used);
+        }
+    })
+    .expect("there is a runtime");
+}
+
+/// A backup or a tool may put an older file back, on one server or on all.
+#[test]
+fn a_file_from_an_earlier_step_changes_nothing() {
+    let folder = tempfile::tempdir().expect("there is room");
+    let file = token_key::in_data(folder.path());
+    let (old, new) = (Secrets::new(OLD), Secrets::new(NEW));
+    let (sender, _inbox) = NodeSender::new();
+    for (used, older) in [
+        (swapped(), &old),
+        (swapped(), &added()),
+        (new.clone(), &swapped()),
+        (new, &added()),
+    ] {
+        let (mut rotation, _keyrings) = first_of(2, folder.path(), &used, &sender);
+        std::fs::write(&file, token_key::text(older)).expect("there is room");
+        for _ in 0..3 {
+            let looked = block_on(rotation.look()).expect("there is a runtime");
+            looked.expect("the node runs");
+        }
+        assert_eq!(rotation.secrets, used);
+        assert!(rotation.complaint.contains("is older than"));
+    }
+}
+
+/// A server that still signs with the old key cannot prove the new authority to a client, and
+/// computes tokens from the old key.
+#[test]
+fn new_api_keys_and_counts_wait_until_all_servers_sign_by_the_new_key() {
+    let folder = tempfile::tempdir().expect("there is room");
+    for (secrets, servers, named) in [(added(), 1, OLD), (swapped(), 2, OLD), (swapped(), 1, NEW)] {
+        let (sender, inbox) = NodeSender::new();
+        // The node has ended, so asking it is an error.
+        drop(inbox);
+        let (mut rotation, keyrings) = first_of(servers, folder.path(), &secrets, &sender);
+        let is_counted = block_on(async {
+            rotation.compare().await;
+            rotation.count().await.is_err()
+        });
+        assert_eq!(is_counted.expect("there is a runtime"), named == NEW);
+        let authorities = Authorities::of(&Secrets::new(named)).expect("the key is good");
+        let told = keyrings.0.borrow().authority.to_string();
+        assert_eq!(told, authorities.id().to_string());
+    }
+}
+
+/// An owner of the old key could invite a server, and so learn the new key.
+#[test]
+fn a_server_that_joins_hears_no_token_key_while_there_are_two() {
+    let folder = tempfile::tempdir().expect("there is room");
+    let (sender, _inbox) = NodeSender::new();
+    for (secrets, is_told) in [
+        (Secrets::new(OLD), true),
+        (added(), false),
+        (swapped(), false),
+        (Secrets::new(NEW), true),
+    ] {
+        let (_rotation, keyrings) = first_of(1, folder.path(), &secrets, &sender);
+        let cluster = keyrings.0.borrow().cluster.clone();
+        let cluster = cluster.expect("it speaks TLS");
+        assert_eq!(cluster.token_key.is_some(), is_told);
+    }
+}

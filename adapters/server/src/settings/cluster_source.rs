@@ -1,0 +1,94 @@
+//! How a server gets its cluster and its token key.
+
+use crate::token_key;
+use std::path::{Path, PathBuf};
+use tenure_core::base::ids::NodeId;
+use tenure_core::base::values::{Address, Invitation};
+use tenure_core::config::Config;
+
+/// How a server gets its cluster at its first start. Later the data directory says to which one it
+/// belongs.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub enum ClusterSource {
+    /// It founds a new cluster with the other members of this list. A list of one member does not
+    /// found a cluster.
+    Listed(Box<Config>),
+    /// It founds a new cluster alone. The cluster is the one in its file, or gets a random ID.
+    Bootstrap(Option<Box<Config>>),
+    /// It founds a new cluster alone, with a random ID and the state of the backup in this file.
+    Restore(PathBuf),
+    /// Like `Listed`, for development. Here a list of one member founds a cluster too, even if data
+    /// was lost.
+    Dev(Box<Config>),
+    /// It joins an existing cluster.
+    Join(Join),
+    /// It has been started before, so the data directory says it.
+    Remembered,
+}
+
+impl ClusterSource {
+    /// The members, if they are listed.
+    pub(crate) fn listed(&self) -> Option<&Config> {
+        match self {
+            Self::Listed(config) | Self::Dev(config) => Some(config),
+            Self::Bootstrap(config) => config.as_deref(),
+            Self::Restore(_) | Self::Join(_) | Self::Remembered => None,
+        }
+    }
+}
+
+/// How a server joins a cluster. At later starts it uses these addresses to find the others.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Join {
+    /// HTTP addresses of members, or of a load balancer in front of them, as host and port. A name
+    /// may have several addresses.
+    pub addresses: Vec<String>,
+    /// Why the server may join. Not needed once it has data.
+    pub proof: Option<JoinCredential>,
+}
+
+impl Join {
+    /// Whether a server with this data directory needs the cluster's token key from elsewhere.
+    /// Without TLS the answer to an invitation does not contain the key.
+    pub fn needs_key(&self, data: &Path, requires_keys: bool) -> bool {
+        let mut addresses = self.addresses.iter().flat_map(|at| Address::parse(at));
+        // A server that has joined had a key, which may be in another place.
+        let has_joined = data.join("superblock").exists();
+        let is_plain = !requires_keys && addresses.all(|at| at.is_loopback());
+        !token_key::in_data(data).exists() && (has_joined || is_plain)
+    }
+}
+
+/// Why a server may join.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub enum JoinCredential {
+    /// It has an invitation, in this file.
+    TokenFile(PathBuf),
+    /// It has this invitation.
+    Invitation(Invitation),
+    /// An operator added it with this number.
+    Id(NodeId),
+}
+
+/// Where the token key is.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub enum TokenKey {
+    /// In a file that all servers of the cluster share.
+    Shared(PathBuf),
+    /// In the server's data directory. The only server of a cluster creates it at its first start.
+    Own(PathBuf),
+}
+
+impl TokenKey {
+    /// The key in a data directory.
+    pub fn own(data: &Path) -> Self {
+        Self::Own(token_key::in_data(data))
+    }
+
+    /// The path of the file.
+    pub fn path(&self) -> &Path {
+        match self {
+            Self::Shared(path) | Self::Own(path) => path,
+        }
+    }
+}

@@ -1,0 +1,393 @@
+//! The file of the cluster's token key: 32 random bytes, as one line of 64 hex digits. All servers
+//! have the same one. Tokens are computed from it (`docs/FENCING.md`). So any program that can read
+//! it can forge them, and a server with another key refuses the tokens of the others.
+//!
+//! During a rotation the file has a second line with another key, and the word `new` or `old`.
+//! Tokens of both are accepted; new tokens are computed from the first one. `new` will be computed
+//! from later, and `old` was until the last step.
+
+use crate::server::StartError;
+use crate::settings::{ClusterSource, Settings, TokenKey};
+use rustix::fs::{XattrFlags, getxattr, setxattr};
+use rustix::io::Errno;
+use std::ffi::OsStr;
+use std::fs::{self, File, OpenOptions, Permissions};
+use std::io::{self, Write as _};
+use std::net::SocketAddr;
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, chown};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use tenure_core::base::token::from_hex;
+use tenure_core::base::values::{self, bare};
+use tenure_core::node::{Second, Secrets};
+use tenure_disk::{Disk, FILE_MODE, create_private_folder};
+use tenure_http::client::{Ask, ask_there};
+use tenure_rt::clock;
+use tenure_rt::net::Dialer;
+use tenure_rt::tls::is_foreign;
+
+/// How long another server may take to report the ID of its key.
+const ANSWER_PATIENCE: Duration = Duration::from_secs(2);
+/// The attribute of a file with its access control list (acl(5)), and the maximum size of an
+/// attribute (xattr(7)).
+const ACL: &str = "system.posix_acl_access";
+const ACL_BYTES_MAX: usize = 64 << 10;
+
+/// Why the token key is not available.
+#[derive(Debug, thiserror::Error)]
+pub enum TokenKeyError {
+    /// The file cannot be read or created.
+    #[error("token key {0}: {1}")]
+    Io(PathBuf, io::Error),
+    /// The file is missing. Only an operator can know whether there is a copy.
+    #[error(
+        "token key {0} does not exist: put it back, or copy it from another server. Only for a new cluster, \
+         or if every copy is lost, create one with `tenure token-key {word}`: existing lock tokens, API keys and ca.crt \
+         do not work with a new key",
+        word = crate::console::shell_quote::word(.0.display())
+    )]
+    Missing(PathBuf),
+    /// The file has other content.
+    #[error("token key {0}: {1}. Restore the file, or copy it from another server")]
+    Garbage(PathBuf, Wrong),
+    /// Another step of the rotation is next. The text says what the file has, and what to do.
+    #[error("token key {0} has {1}")]
+    Step(PathBuf, &'static str),
+}
+
+/// For `map_err` after a system call for the key in `path`.
+fn failed(path: &Path) -> impl Fn(io::Error) -> TokenKeyError {
+    move |error| TokenKeyError::Io(path.to_owned(), error)
+}
+
+/// Why a text is not a token key.
+#[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
+pub enum Wrong {
+    /// The text has no key.
+    #[error("it is empty")]
+    Empty,
+    /// The line of the first key has other content. Lines are numbered from 1.
+    #[error("line {0} is not 64 hex digits")]
+    Line(usize),
+    /// The line of the second key has other content.
+    #[error("line {0} is not 64 hex digits and `new` or `old`")]
+    Second(usize),
+    /// The text has more than two keys.
+    #[error("it has more than two lines")]
+    Many,
+    /// Both keys are the same.
+    #[error("it has the same key twice")]
+    Twice,
+}
+
+/// The path of a key in the data directory, which this server made or got from the cluster.
+pub(crate) fn in_data(data: &Path) -> PathBuf {
+    data.join("token.key")
+}
+
+/// Reads the token key.
+///
+/// # Errors
+///
+/// The file is missing or unreadable.
+pub fn load(key: &TokenKey) -> Result<Secrets, TokenKeyError> {
+    match key.path() {
+        path if is_missing(path) => Err(TokenKeyError::Missing(path.to_owned())),
+        path => read(path),
+    }
+}
+
+/// Whether there is no such file. A folder that this user may not enter does not count as empty.
+pub(crate) fn is_missing(path: &Path) -> bool {
+    matches!(path.try_exists(), Ok(false))
+}
+
+/// Creates the key of a server that is about to found a cluster alone, unless it has one. This comes
+/// before its data, so a server with data and without a key has lost it.
+pub(crate) fn make_for_new_cluster(settings: &Settings) -> Result<(), StartError> {
+    let founds = matches!(
+        settings.origin,
+        ClusterSource::Bootstrap(_) | ClusterSource::Dev(_)
+    );
+    if let TokenKey::Own(path) = &settings.token_key
+        && founds
+        && !path.exists()
+        && Disk::owner(&settings.data)?.is_none()
+    {
+        keep(path, &Secrets::new(draw()?))?;
+    }
+    Ok(())
+}
+
+/// The ID of the token keys. It is the same on all servers with the same file, and does not reveal
+/// the keys.
+pub fn id(secrets: &Secrets) -> String {
+    tenure_http::name_of(secrets)
+}
+
+/// The part of such an ID that stands for the first key.
+pub(crate) fn signer(name: &str) -> &str {
+    name.split('+').next().unwrap_or_default()
+}
+
+/// The ID of the token keys of the server at `address`, if it reports one. It consists of the IDs of
+/// the keys that sign receipts, which are derived from the token keys. If the server's certificate
+/// belongs to an unknown authority, the ID is empty.
+pub async fn id_at(dialer: &Dialer, address: SocketAddr, name: &str) -> Option<String> {
+    let ask = Ask::get("/.well-known/jwks.json");
+    let answer = clock::timeout(ANSWER_PATIENCE, ask_there(dialer, (address, name), &ask));
+    let (status, keys) = match answer.await? {
+        Err(error) if is_foreign(&error) => return Some(String::new()),
+        answer => answer.ok()?,
+    };
+    let ids = keys["keys"].as_array()?.iter();
+    let ids: Vec<&str> = ids.filter_map(|key| key["kid"].as_str()).collect();
+    (status == 200 && !ids.is_empty()).then(|| ids.join("+"))
+}
+
+/// Creates a new key in a new file that only its owner can read. The file gets its name when it is
+/// complete. If the process is killed before, an unused file with another name remains.
+///
+/// # Errors
+///
+/// The file exists already, or cannot be written.
+pub fn make(path: &Path) -> Result<Secrets, TokenKeyError> {
+    let made = Secrets::new(draw().map_err(failed(path))?);
+    put(path, &made).map_err(failed(path))?;
+    Ok(made)
+}
+
+fn draw() -> io::Result<[u8; 32]> {
+    let mut key = [0; 32];
+    getrandom::fill(&mut key)?;
+    Ok(key)
+}
+
+/// A name for a file that is not complete.
+fn unfinished(path: &Path) -> io::Result<PathBuf> {
+    let drawn = getrandom::u64()?;
+    Ok(path.with_added_extension(format!("{drawn:016x}.new")))
+}
+
+fn put(path: &Path, secrets: &Secrets) -> io::Result<()> {
+    let unfinished = unfinished(path)?;
+    // Unlike a rename, a link never replaces a key that another process has created meanwhile.
+    let linked = write(&unfinished, secrets).and_then(|()| fs::hard_link(&unfinished, path));
+    let removed = fs::remove_file(&unfinished);
+    linked.and(removed).and_then(|()| sync_folder(path))
+}
+
+/// Stores a key in the same way as [`make`], and creates its folder if needed.
+///
+/// # Errors
+///
+/// The file exists already, or cannot be written.
+pub(crate) fn keep(path: &Path, secrets: &Secrets) -> Result<(), TokenKeyError> {
+    let folder = path.parent().map_or(Ok(()), create_private_folder);
+    let kept = folder.and_then(|()| put(path, secrets));
+    kept.map_err(failed(path))
+}
+
+/// The content of a file with these secrets.
+pub(crate) fn text(secrets: &Secrets) -> String {
+    let second = match secrets.second() {
+        None => "",
+        Some(Second::New) => " new",
+        Some(Second::Old) => " old",
+    };
+    let line = |(one, word): (Secrets, &str)| {
+        let digits = one.token_key().map(|byte| format!("{byte:02x}"));
+        format!("{}{word}\n", digits.concat())
+    };
+    secrets.each().zip(["", second]).map(line).collect()
+}
+
+fn write(path: &Path, secrets: &Secrets) -> io::Result<()> {
+    let mut options = OpenOptions::new();
+    let new = options.write(true).create_new(true).mode(FILE_MODE);
+    let mut file = new.open(path)?;
+    file.write_all(text(secrets).as_bytes())?;
+    file.sync_all()
+}
+
+/// Makes the name of the file durable. Otherwise tokens could become invalid after a crash.
+fn sync_folder(path: &Path) -> io::Result<()> {
+    let folder = path.parent().filter(|folder| *folder != Path::new(""));
+    File::open(folder.unwrap_or(Path::new(".")))?.sync_all()
+}
+
+/// Reads an existing file.
+pub(crate) fn read(path: &Path) -> Result<Secrets, TokenKeyError> {
+    let text = text_in(path).map_err(failed(path))?;
+    parse(&text).map_err(|wrong| TokenKeyError::Garbage(path.to_owned(), wrong))
+}
+
+/// The text in a file with a secret.
+pub(crate) fn text_in(path: &Path) -> io::Result<String> {
+    let bytes = fs::read(path)?;
+    Ok(values::text(&bytes).map_err(io::Error::other)?.to_owned())
+}
+
+/// Parses the text of a file. Editors may have added whitespace and quotes.
+pub(crate) fn parse(text: &str) -> Result<Secrets, Wrong> {
+    let lines = (1..).zip(text.lines().map(bare));
+    let lines: Vec<(usize, &str)> = lines.filter(|(_, line)| !line.is_empty()).collect();
+    let first = |(line, digits)| from_hex(digits).ok_or(Wrong::Line(line));
+    match lines[..] {
+        [] => Err(Wrong::Empty),
+        [only] => first(only).map(Secrets::new),
+        [one, (line, text)] => {
+            let (one, two) = (first(one)?, second(text).ok_or(Wrong::Second(line))?);
+            match one == two.1 {
+                true => Err(Wrong::Twice),
+                false => Ok(Secrets::new(one).accepting(two.0, two.1)),
+            }
+        }
+        [..] => Err(Wrong::Many),
+    }
+}
+
+fn second(line: &str) -> Option<(Second, [u8; 32])> {
+    let (digits, word) = line.split_once(char::is_whitespace)?;
+    let second = match word.trim() {
+        "new" => Second::New,
+        "old" => Second::Old,
+        _ => return None,
+    };
+    Some((second, from_hex(digits)?))
+}
+
+/// The second key during a rotation, with its role.
+pub(crate) fn second_of(secrets: &Secrets) -> Option<(Second, [u8; 32])> {
+    Some((secrets.second()?, secrets.each().nth(1)?.token_key()))
+}
+
+/// A step of a rotation, which changes the file. Each step must reach all servers before the next
+/// one.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum RotationStep {
+    /// Adds a new key, whose tokens are accepted too.
+    Add,
+    /// Computes new tokens from the new key. Those of the old one are still accepted.
+    Swap,
+    /// Removes the old key.
+    Drop,
+}
+
+impl RotationStep {
+    /// Changes the file of a token key. Its owner and its access rights stay the same. A repeated step
+    /// changes nothing.
+    ///
+    /// # Errors
+    ///
+    /// Another step is next, or the file cannot be read or written. It stays as it was.
+    pub fn take(self, path: &Path) -> Result<(), TokenKeyError> {
+        let next = self.next(path, &read(path)?)?;
+        replace(path, &next).map_err(failed(path))
+    }
+
+    /// Checks that this step is next. Returns the ID of the keys in the file, which servers with the
+    /// same file report; none if the step was taken already.
+    ///
+    /// # Errors
+    ///
+    /// The same as for [`RotationStep::take`].
+    pub fn check(self, path: &Path) -> Result<Option<String>, TokenKeyError> {
+        let now = read(path)?;
+        let next = self.next(path, &now)?;
+        Ok((next != now).then(|| id(&now)))
+    }
+
+    fn next(self, path: &Path, now: &Secrets) -> Result<Secrets, TokenKeyError> {
+        let wrong = |has| TokenKeyError::Step(path.to_owned(), has);
+        let first = now.token_key();
+        match (self, second_of(now)) {
+            (Self::Add, None) => {
+                let new = draw().map_err(failed(path))?;
+                Ok(Secrets::new(first).accepting(Second::New, new))
+            }
+            (Self::Swap, Some((Second::New, new))) => {
+                Ok(Secrets::new(new).accepting(Second::Old, first))
+            }
+            (Self::Drop, Some((Second::Old, _))) => Ok(Secrets::new(first)),
+            // The step was taken already.
+            (Self::Add, Some((Second::New, _)))
+            | (Self::Swap, Some((Second::Old, _)))
+            | (Self::Drop, None) => Ok(now.clone()),
+            (Self::Swap, None) => Err(wrong("one key: begin with --add")),
+            (Self::Drop, Some((Second::New, _))) => Err(wrong(
+                "a new key that is not used for signing yet: the next step is --swap",
+            )),
+            (Self::Add, Some((Second::Old, _))) => Err(wrong(
+                "an old key in addition to the signing key: the next step is --drop",
+            )),
+        }
+    }
+}
+
+/// Replaces the content of the file. If `path` is a link, this changes the file behind it.
+fn replace(path: &Path, secrets: &Secrets) -> io::Result<()> {
+    let path = &path.canonicalize()?;
+    let (before, unfinished) = (fs::metadata(path)?, unfinished(path)?);
+    let written = write(&unfinished, secrets)
+        .and_then(|()| chown(&unfinished, Some(before.uid()), Some(before.gid())))
+        // With a list, the group's bits are its mask. Without the list they would be the group's.
+        .and_then(|()| copy_readers(path, &unfinished))
+        .and_then(|()| fs::set_permissions(&unfinished, before.permissions()))
+        .and_then(|()| fs::rename(&unfinished, path));
+    if written.is_err() {
+        drop(fs::remove_file(&unfinished)); // the first error is reported
+    }
+    written
+        .and_then(|()| remove_unfinished(path))
+        .and_then(|()| sync_folder(path))
+}
+
+/// Removes the files with keys that killed processes have left beside this one.
+fn remove_unfinished(path: &Path) -> io::Result<()> {
+    let (Some(folder), Some(name)) = (path.parent(), path.file_name()) else {
+        return Ok(());
+    };
+    for entry in fs::read_dir(folder)? {
+        let found = entry?.path();
+        let stem = Path::new(found.file_stem().unwrap_or_default());
+        let drawn = stem.extension().and_then(OsStr::to_str);
+        if found.extension() == Some(OsStr::new("new"))
+            && stem.file_stem() == Some(name)
+            && drawn.and_then(from_hex::<8>).is_some()
+        {
+            fs::remove_file(found)?;
+        }
+    }
+    Ok(())
+}
+
+/// Lets the accounts that may read the token key in `path` also read `file`, which this user owns.
+pub(crate) fn share_with_readers(path: &Path, file: &Path) -> io::Result<()> {
+    const READ_BY_OTHERS: u32 = 0o044;
+    let key = fs::metadata(path)?;
+    let readers = key.mode() & READ_BY_OTHERS;
+    if readers == 0 {
+        return Ok(());
+    }
+    if fs::metadata(file)?.gid() != key.gid() {
+        chown(file, None, Some(key.gid()))?;
+    }
+    copy_readers(path, file)?;
+    fs::set_permissions(file, Permissions::from_mode(FILE_MODE | readers))
+}
+
+/// Copies the access control list, if there is one. The server's account may be able to read the
+/// file only by that.
+fn copy_readers(from: &Path, to: &Path) -> io::Result<()> {
+    let mut list = vec![0_u8; ACL_BYTES_MAX];
+    match getxattr(from, ACL, &mut list[..]) {
+        Ok(bytes) => Ok(setxattr(to, ACL, &list[..bytes], XattrFlags::empty())?),
+        // The file has no list, or the file system does not support them.
+        Err(Errno::NODATA | Errno::OPNOTSUPP) => Ok(()),
+        Err(error) => Err(error.into()),
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,147 @@
+//! A connection to a peer, which consists of hellos and then frames.
+
+use bytes::BytesMut;
+use std::io;
+use std::time::Duration;
+use tenure_core::config::bootstrap::BootstrapMessage;
+use tenure_core::replica::message::Message;
+use tenure_core::wire::peer::{self, Body, Encoded, Frame, FrameError, Header, HelloRefusal};
+use tenure_rt::clock;
+use tenure_rt::duplex::ReadEnd;
+use tenure_rt::net::{Dialer, Stream};
+
+/// How long a peer may be silent until its connection is closed. A peer pings many times a second.
+const SILENCE_MAX: Duration = Duration::from_secs(3);
+/// The timeout for connecting.
+const DIAL_PATIENCE: Duration = Duration::from_secs(1);
+/// The timeout for the peer's hello.
+const HELLO_PATIENCE: Duration = Duration::from_secs(2);
+
+/// Why a connection to a peer ended.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum LinkError {
+    /// The network or the peer's process failed.
+    #[error("the connection broke: {0}")]
+    Io(#[from] io::Error),
+    /// The peer closed the connection.
+    #[error("the peer closed the connection")]
+    Closed,
+    /// Nothing arrived for too long.
+    #[error("the peer does not answer")]
+    Silent,
+    /// The data is not a valid frame, or not one of this peer.
+    #[error("the peer sent invalid data: {0}")]
+    Frame(#[from] FrameError),
+    /// A hello came at the wrong time, or something else instead of one.
+    #[error("the peer sent a hello at the wrong time, or none")]
+    Order,
+    /// This server refuses the peer.
+    #[error("refused: {0}")]
+    Refused(HelloRefusal),
+    /// The server at the other end refuses this one.
+    #[error("it refuses this server: {refusal}")]
+    Unwelcome {
+        /// The server that answered, according to its frame.
+        by: Header,
+        /// The reason.
+        refusal: HelloRefusal,
+    },
+    /// The certificate of the peer is no longer valid, because the token key changed.
+    #[error("the token key of the peer's certificate was dropped")]
+    Unproved,
+    /// This server is stopping.
+    #[error(transparent)]
+    Stopped(#[from] tenure_host::Stopped),
+}
+
+/// Adds a frame to the output.
+pub(crate) fn put(encoded: &Encoded, out: &mut BytesMut) {
+    for chunk in encoded.chunks() {
+        out.extend_from_slice(chunk);
+    }
+}
+
+/// Sends one of the first frames of a connection.
+pub(crate) async fn say(
+    stream: &mut Stream,
+    header: &Header,
+    body: &Body,
+) -> Result<(), LinkError> {
+    let mut output = BytesMut::new();
+    put(&peer::encode(header, body), &mut output);
+    let said = clock::timeout(HELLO_PATIENCE, stream.write_all(&mut output));
+    Ok(said.await.ok_or(LinkError::Silent)??)
+}
+
+/// Sends a question or an answer of a server that founds a cluster.
+pub(crate) async fn send_bootstrap(
+    stream: &mut Stream,
+    message: BootstrapMessage,
+) -> Result<(), LinkError> {
+    say(
+        stream,
+        &peer::bootstrap_header(&message),
+        &Body::Bootstrap(message),
+    )
+    .await
+}
+
+/// Connects to a peer. The name is resolved each time, because its addresses may change.
+pub(crate) async fn dial(dialer: &Dialer, address: &str) -> Result<Stream, LinkError> {
+    Ok(dialer.dial(address, DIAL_PATIENCE).await?)
+}
+
+/// The first frame of a connection.
+pub(crate) enum First {
+    /// The hello of a server that has a cluster.
+    Hello(peer::Hello),
+    /// The question of a server that wants to found a cluster, or the answer to such a question.
+    Bootstrap(BootstrapMessage),
+}
+
+/// Receives the first frame. The data after it remains in `input`.
+pub(crate) async fn hear_first(
+    stream: &mut Stream,
+    input: &mut BytesMut,
+) -> Result<First, LinkError> {
+    let frame = async {
+        loop {
+            if let Some(frame) = peer::decode(input)? {
+                return Ok(frame);
+            }
+            if stream.read(input).await? == 0 {
+                return Err(LinkError::Closed);
+            }
+        }
+    };
+    let frame = clock::timeout(HELLO_PATIENCE, frame);
+    let Frame { header: by, body } = frame.await.ok_or(LinkError::Silent)??;
+    match body {
+        Body::Hello(hello) => Ok(First::Hello(hello)),
+        Body::Bootstrap(message) => Ok(First::Bootstrap(message)),
+        Body::Refused(refusal) => Err(LinkError::Unwelcome { by, refusal }),
+        Body::Message(_) => Err(LinkError::Order),
+    }
+}
+
+/// Receives the next message after the peer's `hello`. The data after it remains in `input`.
+pub(crate) async fn hear_message(
+    reader: &mut ReadEnd,
+    input: &mut BytesMut,
+    hello: &peer::Hello,
+) -> Result<Message, LinkError> {
+    loop {
+        if let Some(Frame { header: by, body }) = peer::decode(input)? {
+            hello.check(&by)?;
+            return match body {
+                Body::Message(message) => Ok(message),
+                Body::Refused(refusal) => Err(LinkError::Unwelcome { by, refusal }),
+                Body::Hello(_) | Body::Bootstrap(_) => Err(LinkError::Order),
+            };
+        }
+        let read = clock::timeout(SILENCE_MAX, reader.read(input));
+        if read.await.ok_or(LinkError::Silent)?? == 0 {
+            return Err(LinkError::Closed);
+        }
+    }
+}

@@ -1,0 +1,580 @@
+//! The grants that a client holds, and until when it relies on them.
+
+use super::link::Phase;
+use super::pending::{Purpose, Terms};
+use super::{CallId, Client, Failed, Loss, News, Output, lease_validity};
+use crate::base::ids::{Fence, RequestId, SessionId};
+use crate::base::time::HostTime;
+use crate::node::input::{Ask, Proof, Query, Token};
+use crate::protocol::answer::Grant;
+use crate::protocol::command::Life;
+use crate::protocol::lock_set::Parts;
+use crate::wire::client::ServerMessage;
+use alloc::boxed::Box;
+use alloc::vec;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+mod recheck;
+mod resumed;
+
+/// A grant of this client.
+#[derive(Debug)]
+pub(super) struct OwnGrant {
+    fence: Fence,
+    parts: Parts,
+    life: Life,
+    session: Option<SessionId>,
+    token: Token,
+    /// The lock delay of the grant.
+    delay: Duration,
+    /// Until when the client relies on a lease, or on a static lock with an end. Grants of a
+    /// session depend on the session's deadline instead.
+    until: HostTime,
+    /// The latest end of a grant that an operator revoked. Renewals do not extend it.
+    last: Option<HostTime>,
+    /// When to renew the lease next.
+    renew_at: HostTime,
+    /// The number of the last renewal that was answered, or 0. `None` if the server counts none.
+    renewal: Option<u32>,
+    /// Whether the client renews the lease.
+    renews: bool,
+    /// Whether the client must ask for the remaining time of a grant that it does not renew. The
+    /// claim may have waited for a good part of that time, and its caller gets the answer only
+    /// afterwards. Or something may have happened to the grant.
+    is_unsure: bool,
+    /// The renewal, or the question about the remaining time, whose answer counts.
+    pub(super) renewing: Option<RequestId>,
+    /// The conversion in progress. Until it is answered, a grant that is no longer held may have
+    /// become another one. So a conversion that was given up stays pending under its key until
+    /// then.
+    pub(super) converting: Option<RequestId>,
+    jeopardy: bool,
+    /// How often this client has entered the grant. Zero if the grant is not re-entrant.
+    entries: usize,
+    /// Calls that are answered as soon as the client may rely on the grant (rules 13, 33). There is
+    /// one, or several that entered a re-entrant grant.
+    handing: Vec<Transferring>,
+}
+
+#[derive(Debug)]
+struct Transferring {
+    call: CallId,
+    message: ServerMessage,
+    give_up: HostTime,
+}
+
+impl OwnGrant {
+    /// A grant without a deadline of its own.
+    fn of(grant: &Grant, token: Token) -> Self {
+        Self {
+            fence: grant.fence,
+            parts: grant.parts.clone(),
+            life: grant.life,
+            session: grant.session,
+            token,
+            delay: Duration::from_millis(grant.delay_ms),
+            until: HostTime::MAX,
+            last: None,
+            renew_at: HostTime::MAX,
+            renewal: Some(0),
+            renews: true,
+            is_unsure: false,
+            renewing: None,
+            converting: None,
+            jeopardy: false,
+            entries: usize::from(grant.entered > 0),
+            handing: Vec::new(),
+        }
+    }
+
+    /// The ttl of a lease.
+    pub(super) const fn ttl(&self) -> Duration {
+        match self.life {
+            Life::Lease { ttl_ms } => Duration::from_millis(ttl_ms),
+            Life::Static | Life::Fixed { .. } | Life::Session => Duration::MAX,
+        }
+    }
+
+    /// The renewal that the next one follows.
+    pub(super) const fn renewal(&self) -> Option<u32> {
+        self.renewal
+    }
+
+    /// Whether no call has been answered with this grant.
+    fn is_unheard(&self) -> bool {
+        self.handing.len() >= self.entries.max(1)
+    }
+
+    fn proof(&self) -> Proof {
+        Proof {
+            key: self.parts.first().key.clone(),
+            fence: self.fence,
+            session: self.session,
+            token: self.token,
+            bound: None,
+        }
+    }
+}
+
+impl Client {
+    /// Until when the caller may rely on a grant. `None` if it has no end.
+    pub(super) fn until(&self, hold: &OwnGrant) -> Option<HostTime> {
+        let until = match hold.life {
+            Life::Static | Life::Fixed { .. } if hold.until == HostTime::MAX => return None,
+            Life::Lease { .. } | Life::Static | Life::Fixed { .. } => hold.until,
+            Life::Session => {
+                let open = self.session.open.as_ref();
+                let open = open.filter(|open| Some(open.id) == hold.session);
+                open.map_or(HostTime::ZERO, super::session::LiveSession::until)
+            }
+        };
+        Some(until.min(hold.last.unwrap_or(HostTime::MAX)))
+    }
+
+    /// The current news about a grant.
+    fn news_of(&self, hold: &OwnGrant) -> News {
+        match (self.until(hold), hold.last) {
+            (Some(until), Some(last)) => News::Revoked { until, last },
+            (until, _) => News::Until(until),
+        }
+    }
+
+    fn tell(&mut self, fence: Fence, news: News) {
+        self.out.push(Output::Grant { fence, news });
+    }
+
+    /// When to warn the caller that the grant may be lost. `None` if the grant has no end, or one
+    /// that the caller knows.
+    fn jeopardy_at(&self, hold: &OwnGrant) -> Option<HostTime> {
+        if hold.last.is_some() && self.until(hold) == hold.last {
+            return None;
+        }
+        let third = match hold.life {
+            Life::Static | Life::Fixed { .. } => return None,
+            Life::Lease { .. } => hold.ttl() / 3,
+            Life::Session => self.session.open.as_ref()?.trusted_for() / 3,
+        };
+        let until = self.until(hold)?.since(HostTime::ZERO);
+        Some(HostTime::ZERO.plus(until.saturating_sub(third)))
+    }
+
+    /// Handles a grant that was first asked for at `sent`.
+    pub(super) fn granted(
+        &mut self,
+        sent: HostTime,
+        (call, renew): (CallId, bool),
+        (grant, token): (&Grant, Token),
+        message: ServerMessage,
+    ) {
+        let now = self.now;
+        let (until, renew_at) = match grant.life {
+            Life::Lease { ttl_ms } => {
+                let ttl = Duration::from_millis(ttl_ms);
+                (lease_validity::until(sent, ttl), sent.plus(ttl / 3))
+            }
+            Life::Static | Life::Fixed { .. } => {
+                let end = |ms| lease_validity::until(sent, Duration::from_millis(ms));
+                let until = grant.remaining_ms.map_or(HostTime::MAX, end);
+                (until, HostTime::MAX)
+            }
+            Life::Session => (HostTime::MAX, HostTime::MAX),
+        };
+        // The grant was made at some unknown time after the first send.
+        let is_much = |ms| now.since(sent) > Duration::from_millis(ms) / 8;
+        let give_up = now.plus(self.settings.patience);
+        let handing = Transferring {
+            call,
+            message,
+            give_up,
+        };
+        self.wake_by(give_up);
+        let last = self.last_of(grant.fence);
+        if last.is_some_and(|last| last <= now) {
+            return self.answer(call, Err(Failed::TooLate)); // an operator took it back already
+        }
+        if grant.entered > 1 && self.is_being_ended(grant.fence) {
+            return self.answer(call, Err(Failed::TooLate));
+        }
+        if let Some(hold) = self.holds.get_mut(&grant.fence)
+            && hold.entries > 0
+        {
+            hold.entries += 1;
+            hold.delay = hold.delay.max(Duration::from_millis(grant.delay_ms));
+            hold.handing.push(handing);
+            return self.hand_out(grant.fence);
+        }
+        let hold = OwnGrant {
+            until,
+            last,
+            renew_at: if renew { renew_at } else { HostTime::MAX },
+            renews: renew,
+            is_unsure: grant.life == Life::Static && grant.remaining_ms.is_some_and(is_much),
+            handing: vec![handing],
+            ..OwnGrant::of(grant, token)
+        };
+        self.holds.insert(grant.fence, hold);
+        self.hand_out(grant.fence);
+    }
+
+    /// Whether the client has given up a grant, and is about to end it with all its entries. A claim
+    /// that was sent before may have entered it.
+    fn is_being_ended(&self, fence: Fence) -> bool {
+        let mut requests = self.pending.values();
+        !self.holds.contains_key(&fence) && requests.any(|request| request.ends_grant(fence))
+    }
+
+    /// The proof for a conversion. A grant that this client does not hold is refused here, because
+    /// the cluster's answer would mean that the grant is over.
+    pub(super) fn proof_to_convert(&self, fence: Fence, parts: &Parts) -> Result<Proof, Failed> {
+        let hold = self.holds.get(&fence).filter(|hold| !hold.is_unheard());
+        let hold = hold.ok_or(Failed::NotMine(fence))?;
+        let first = &hold.parts.first().key;
+        let is_of_it = parts.iter().all(|part| hold.parts.of(&part.key).is_some());
+        if !is_of_it || parts.first().key != *first {
+            return Err(Failed::Invalid(
+                "name only locks of this grant, and its first one",
+            ));
+        }
+        Ok(hold.proof())
+    }
+
+    /// Replaces a grant by the one that a conversion made of it, for the rest of its life.
+    pub(super) fn converted(
+        &mut self,
+        (old, call): (Fence, CallId),
+        (grant, token): (&Grant, Token),
+        message: ServerMessage,
+    ) {
+        let Some(mut hold) = self.holds.remove(&old) else {
+            // The old grant was released or lost meanwhile, so the client does not hold the new one
+            // either.
+            let proof = Proof::of(grant, token);
+            self.release_quietly(proof, grant.entered > 0);
+            return self.answer(call, Err(Failed::TooLate));
+        };
+        (hold.token, hold.renewing, hold.converting) = (token, None, None);
+        hold.renewal = Some(0);
+        let fence = grant.fence;
+        (hold.fence, hold.last) = (fence, self.last_of(fence));
+        let news = self.news_of(&hold);
+        let news = if hold.jeopardy { News::Jeopardy } else { news };
+        self.put_back(hold);
+        self.tell(old, News::Lost(Loss::Converted));
+        // The caller relies on the grant already, as far as it may.
+        self.answer(call, Ok(message));
+        self.tell(fence, news);
+        self.wake_by(self.now);
+    }
+
+    /// Answers the calls for a grant, if the client may rely on it for a while. Otherwise it renews
+    /// the grant first. The ttl began at the grant, which was made at some unknown time after the
+    /// first send, so little may be left after a long wait.
+    fn hand_out(&mut self, fence: Fence) {
+        let now = self.now;
+        let Some(hold) = self.holds.get(&fence) else {
+            return;
+        };
+        let (until, news) = (self.until(hold), self.news_of(hold));
+        let enough = match hold.life {
+            Life::Static | Life::Fixed { .. } => hold.until > now && !hold.is_unsure,
+            Life::Lease { .. } if hold.last.is_none() => hold.until > now.plus(hold.ttl() / 3),
+            Life::Lease { .. } | Life::Session => until > Some(now),
+        };
+        let jeopardy_at = self.jeopardy_at(hold).unwrap_or(HostTime::MAX);
+        let Some(hold) = self.holds.get_mut(&fence) else {
+            return;
+        };
+        if !enough && hold.last.is_some_and(|last| last <= now) {
+            return self.give_up_hold(fence, Loss::Revoked);
+        }
+        if !enough && hold.life == Life::Static && !hold.is_unsure {
+            return self.give_up_hold(fence, Loss::Time);
+        }
+        if !enough {
+            hold.renew_at = now;
+            if hold.life == Life::Session {
+                self.session.keep_at(now);
+            }
+            return self.wake_by(now);
+        }
+        hold.jeopardy = false;
+        let end = until.unwrap_or(HostTime::MAX);
+        let next = jeopardy_at.min(hold.renew_at).min(end);
+        for handing in core::mem::take(&mut hold.handing) {
+            self.answer(handing.call, Ok(handing.message));
+        }
+        self.tell(fence, news);
+        self.wake_by(next);
+    }
+
+    /// The latest end of a session's grant, as the last keep-alive reported it.
+    fn last_of(&self, fence: Fence) -> Option<HostTime> {
+        self.session.open.as_ref()?.last_of(fence)
+    }
+
+    /// Ends a renewal, and returns whether its answer counts.
+    pub(super) fn no_more_renewing(&mut self, fence: Fence, id: RequestId) -> bool {
+        let hold = self.holds.get_mut(&fence);
+        hold.is_some_and(|hold| hold.renewing.take_if(|of| *of == id).is_some())
+    }
+
+    /// Ends a conversion, because it was answered or given up.
+    pub(super) fn no_more_converting(&mut self, fence: Fence, id: RequestId) {
+        if let Some(hold) = self.holds.get_mut(&fence) {
+            hold.converting.take_if(|of| *of == id);
+        }
+    }
+
+    pub(super) fn is_being_converted(&self, fence: Fence) -> bool {
+        let hold = self.holds.get(&fence);
+        hold.is_some_and(|hold| hold.converting.is_some())
+    }
+
+    /// Reports a grant as lost and releases it, because the servers may still hold it. If a caller
+    /// may still work under it, the release waits for the lock delay.
+    pub(super) fn give_up_hold(&mut self, fence: Fence, loss: Loss) {
+        let Some(hold) = self.holds.get(&fence) else {
+            return;
+        };
+        let parts = hold.parts.clone();
+        let delay = if hold.is_unheard() {
+            Duration::ZERO
+        } else {
+            hold.delay
+        };
+        if let Some(proof) = self.lose(fence, loss) {
+            self.release_at(self.now.plus(delay), proof, &parts);
+        }
+    }
+
+    /// Shortens the time of a lease as soon as a shorter ttl is requested, since the lease may then
+    /// end earlier (rule 14).
+    pub(super) fn shorten(&mut self, fence: Fence, ttl_ms: Option<u64>) {
+        if let (Some(hold), Some(ttl_ms)) = (self.holds.get_mut(&fence), ttl_ms) {
+            let shorter = lease_validity::until(self.now, Duration::from_millis(ttl_ms));
+            hold.until = hold.until.min(shorter);
+            let until = hold.until;
+            self.wake_by(until);
+        }
+    }
+
+    /// Handles the answer to a renewal that was sent at `sent`.
+    pub(super) fn renewed(
+        &mut self,
+        sent: HostTime,
+        fence: Fence,
+        (ttl_ms, revoked_ms): (u64, Option<u64>),
+        number: Option<u32>,
+    ) {
+        let Some(hold) = self.holds.get_mut(&fence) else {
+            return;
+        };
+        hold.renewal = number;
+        let end = |ms| lease_validity::until(sent, Duration::from_millis(ms));
+        (hold.until, hold.last) = (end(ttl_ms), revoked_ms.map(end));
+        // If an operator revoked the lease, the answer has the remaining time instead of the ttl.
+        if revoked_ms != Some(ttl_ms) {
+            hold.life = Life::Lease { ttl_ms };
+        }
+        if hold.renews {
+            hold.renew_at = sent.plus(hold.ttl() / 3).max(self.now);
+        } else {
+            hold.renew_at = HostTime::MAX;
+        }
+        self.hand_out(fence);
+    }
+
+    /// Tries a renewal again later, because it was refused for the moment.
+    pub(super) fn not_renewed(&mut self, fence: Fence) {
+        let again = self.now.plus(self.backoff(0));
+        if let Some(hold) = self.holds.get_mut(&fence) {
+            hold.renew_at = again;
+        }
+        self.wake_by(again);
+    }
+
+    /// Extends all grants of the session after a keep-alive.
+    pub(super) fn session_extended(&mut self) {
+        for fence in self.fences(|hold| hold.life == Life::Session) {
+            let last = self.last_of(fence);
+            if let Some(hold) = self.holds.get_mut(&fence) {
+                hold.last = last;
+            }
+            self.hand_out(fence);
+        }
+    }
+
+    fn fences(&self, which: impl Fn(&OwnGrant) -> bool) -> Vec<Fence> {
+        let found = self.holds.iter().filter(|(_, hold)| which(hold));
+        found.map(|(fence, _)| *fence).collect()
+    }
+
+    /// Ends all grants of a session.
+    pub(super) fn lose_session(&mut self, session: SessionId, loss: Loss) {
+        for fence in self.fences(|hold| hold.session == Some(session)) {
+            self.lose(fence, loss);
+        }
+    }
+
+    /// Ends a grant. The caller must not rely on it any more.
+    pub(super) fn lose(&mut self, fence: Fence, loss: Loss) -> Option<Proof> {
+        let mut hold = self.holds.remove(&fence)?;
+        if !hold.is_unheard() {
+            self.tell(fence, News::Lost(loss));
+        }
+        for handing in core::mem::take(&mut hold.handing) {
+            let failed = match loss {
+                Loss::Session | Loss::Killed => Failed::SessionLost,
+                Loss::Time | Loss::Refused | Loss::Taken | Loss::Revoked | Loss::Converted => {
+                    Failed::TooLate
+                }
+            };
+            self.answer(handing.call, Err(failed));
+        }
+        Some(hold.proof())
+    }
+
+    /// Whether the grant is re-entrant, so that a release ends only one entry.
+    pub(super) fn counts(&self, fence: Fence) -> bool {
+        self.holds.get(&fence).is_some_and(|hold| hold.entries > 0)
+    }
+
+    /// Stops relying on a grant that is to be released. This happens at the send instead of the
+    /// answer (rule 14). A re-entrant grant ends with its last entry.
+    pub(super) fn let_go(&mut self, fence: Fence) -> Option<Proof> {
+        let hold = self.holds.get_mut(&fence)?;
+        if hold.is_unheard() {
+            return None; // its user has not heard of it
+        }
+        if hold.entries > 1 {
+            hold.entries -= 1;
+            return Some(hold.proof());
+        }
+        let hold = self.holds.remove(&fence)?;
+        Some(hold.proof())
+    }
+
+    /// Stops relying on a grant that is to be transferred, at the send instead of the answer (rule
+    /// 14).
+    pub(super) fn put_aside(&mut self, fence: Fence) -> Option<OwnGrant> {
+        self.holds.get(&fence).filter(|hold| !hold.is_unheard())?;
+        self.holds.remove(&fence)
+    }
+
+    /// Holds a grant again. Another claim may have entered it meanwhile and been answered first.
+    fn put_back(&mut self, mut hold: OwnGrant) {
+        if let Some(entered) = self.holds.remove(&hold.fence) {
+            hold.entries += entered.entries;
+            hold.delay = hold.delay.max(entered.delay);
+            hold.handing.extend(entered.handing);
+        }
+        self.holds.insert(hold.fence, hold);
+    }
+
+    /// Relies on a grant again, because its transfer was refused.
+    pub(super) fn take_back(&mut self, hold: OwnGrant) {
+        let fence = hold.fence;
+        self.put_back(hold);
+        self.hand_out(fence);
+        self.wake_by(self.now);
+    }
+
+    /// Releases a grant whose transfer has an unknown outcome.
+    pub(super) fn give_up_aside(&mut self, aside: Option<Box<OwnGrant>>) {
+        if let Some(hold) = aside {
+            self.release_at(self.now, hold.proof(), &hold.parts);
+        }
+    }
+
+    /// Releases what a call was granted, because the caller gave the call up.
+    pub(super) fn release_handed(&mut self, call: CallId) {
+        let of_call = |hold: &OwnGrant| hold.handing.iter().any(|handing| handing.call == call);
+        for fence in self.fences(of_call) {
+            let Some(hold) = self.holds.get_mut(&fence) else {
+                continue;
+            };
+            hold.handing.retain(|handing| handing.call != call);
+            let (proof, counts) = (hold.proof(), hold.entries > 0);
+            if hold.entries > 1 {
+                hold.entries -= 1;
+            } else {
+                self.holds.remove(&fence);
+            }
+            self.release_quietly(proof, counts);
+        }
+    }
+
+    /// Releases a grant. No caller waits for the answer.
+    pub(super) fn release_quietly(&mut self, proof: Proof, counts: bool) {
+        let ask = Ask::Release { proof, all: false };
+        let terms = Terms {
+            counts,
+            ..Terms::default()
+        };
+        self.attempt_with(Purpose::Quiet, ask, terms);
+    }
+
+    pub(super) fn holds_due(&mut self) {
+        for fence in self.fences(|_| true) {
+            self.hold_due(fence);
+        }
+    }
+
+    fn hold_due(&mut self, fence: Fence) {
+        let Some(hold) = self.holds.get(&fence) else {
+            return;
+        };
+        let until = self.until(hold).unwrap_or(HostTime::MAX);
+        let unheard = hold.handing.first().filter(|_| hold.is_unheard());
+        let end = unheard.map_or(until, |handing| handing.give_up);
+        if self.now >= end {
+            let is_wanted = hold.last.is_some_and(|last| last <= self.now);
+            let loss = if is_wanted { Loss::Revoked } else { Loss::Time };
+            return self.give_up_hold(fence, loss);
+        }
+        self.wake_by(end);
+        self.warn(fence);
+        self.renew(fence);
+    }
+
+    /// Warns the caller, once, when no renewal was answered for two thirds of the ttl.
+    fn warn(&mut self, fence: Fence) {
+        let Some(hold) = self.holds.get(&fence) else {
+            return;
+        };
+        let at = self.jeopardy_at(hold).unwrap_or(HostTime::MAX);
+        if hold.jeopardy || hold.is_unheard() {
+            return;
+        }
+        if self.now < at {
+            return self.wake_by(at);
+        }
+        self.tell(fence, News::Jeopardy);
+        if let Some(hold) = self.holds.get_mut(&fence) {
+            hold.jeopardy = true;
+        }
+    }
+
+    fn renew(&mut self, fence: Fence) {
+        let Some(hold) = self.holds.get(&fence) else {
+            return;
+        };
+        let lease = matches!(hold.life, Life::Lease { .. });
+        if !(lease || hold.is_unsure) || hold.renewing.is_some() || self.link.phase != Phase::Ready
+        {
+            return;
+        }
+        let renew_at = hold.renew_at;
+        if self.now < renew_at {
+            return self.wake_by(renew_at);
+        }
+        let (proof, ttl_ms) = (hold.proof(), None);
+        let ask = if hold.is_unsure {
+            Ask::Read(Query::Verify(proof.into()))
+        } else {
+            Ask::Renew { proof, ttl_ms }
+        };
+        self.attempt(Purpose::Renewal(fence), ask);
+    }
+}

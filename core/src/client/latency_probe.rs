@@ -1,0 +1,84 @@
+//! Measures the round trip to one server, on a connection of its own.
+
+use super::Settings;
+use crate::base::ids::{ClusterId, RequestId, TicketId};
+use crate::base::time::HostTime;
+use crate::node::input::{Ask, Query};
+use crate::protocol::command;
+use crate::wire::client::{ClientConnection, ServerMessage};
+use bytes::BytesMut;
+use core::ops::ControlFlow;
+use core::time::Duration;
+
+/// How many pings a server gets. The fastest counts, since load only adds time.
+const PINGS: u32 = 3;
+/// The id of each request of a probe. Only one is open at a time.
+const ID: RequestId = RequestId::new(1);
+
+/// The measurement of one server. Only a server that could serve the client gets a result: it
+/// belongs to the client's cluster, takes clients, accepts this one, and reaches a majority.
+#[derive(Debug)]
+pub struct Probe {
+    caller: ClientConnection,
+    cluster: Option<ClusterId>,
+    pings: u32,
+    /// When the last ping was sent.
+    sent: HostTime,
+    shortest: Duration,
+}
+
+impl Probe {
+    pub(super) fn new(settings: &Settings, cluster: Option<ClusterId>) -> Self {
+        Self {
+            caller: settings.caller(),
+            cluster,
+            pings: 0,
+            sent: HostTime::ZERO,
+            shortest: Duration::MAX,
+        }
+    }
+
+    /// Takes the server's answers from `input`, and writes the next request to `output`. It breaks
+    /// with the round trip, or with `None` if the server cannot serve the client.
+    pub fn read(
+        &mut self,
+        now: HostTime,
+        input: &mut BytesMut,
+        output: &mut BytesMut,
+    ) -> ControlFlow<Option<Duration>> {
+        loop {
+            match self.caller.read(input) {
+                Ok(Some(heard)) => self.heard(now, &heard.message, output)?,
+                Ok(None) => return ControlFlow::Continue(()),
+                Err(_) => return ControlFlow::Break(None),
+            }
+        }
+    }
+
+    fn heard(
+        &mut self,
+        now: HostTime,
+        message: &ServerMessage,
+        output: &mut BytesMut,
+    ) -> ControlFlow<Option<Duration>> {
+        if matches!(message, ServerMessage::Hello { cluster, .. } if Some(*cluster) == self.cluster)
+        {
+            // The cheapest read that needs a majority: no claim has this ticket.
+            let ticket = TicketId::default();
+            let ask = Ask::Read(Query::Position { ticket });
+            self.caller.ask(ID, &command::Client::None, &ask, output);
+        } else if matches!(message, ServerMessage::Position(..) | ServerMessage::Pong) {
+            if self.pings > 0 {
+                self.shortest = self.shortest.min(now.since(self.sent));
+            }
+            if self.pings == PINGS {
+                return ControlFlow::Break(Some(self.shortest));
+            }
+            (self.pings, self.sent) = (self.pings + 1, now);
+            self.caller.ping(ID, output);
+        } else if !matches!(message, ServerMessage::Authenticated { .. }) {
+            return ControlFlow::Break(None);
+        }
+        ControlFlow::Continue(())
+    }
+}

@@ -1,0 +1,151 @@
+//! Moves the client to a server that answers clearly faster than its own.
+//!
+//! The caller measures all servers from time to time ([`Probe`]). A client whose caller does not
+//! measure stays with its server until that fails.
+//!
+//! A move closes one connection and makes another. So it waits for a moment in which no request is
+//! open, and in which the session and every grant would outlast a move that fails.
+
+use super::link::Phase;
+use super::{CONNECT_PATIENCE, Client, Probe};
+use crate::base::ids::ClusterId;
+use crate::base::time::HostTime;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+/// The longest pause before the first measurement, and before the one that confirms a nearer
+/// server. A program that ends within half of it measures nothing.
+const SOON: Duration = Duration::from_secs(10);
+/// A nearer server saves at least this time, so that clients stay spread over one site's servers.
+const GAIN_MIN: Duration = Duration::from_millis(2);
+/// A nearer server saves at least one part in so many of the round trip.
+const GAIN_PARTS: u32 = 5;
+/// In how many measurements in a row a server must be nearer. Each recent move doubles this.
+const WINS_MIN: u32 = 2;
+/// The most recent moves that count.
+const MOVES_MAX: u32 = 5;
+/// How long a move may take before the client returns.
+const MOVE_PATIENCE: Duration = CONNECT_PATIENCE;
+/// How long the session and each grant must last for a move to begin.
+const SLACK: Duration = MOVE_PATIENCE.saturating_mul(4);
+/// How often the client looks through its grants while they keep it from moving.
+const LOOK_EVERY: Duration = Duration::from_millis(100);
+
+/// What the client knows about the distance of its servers.
+#[derive(Debug, Default)]
+pub(super) struct Nearest {
+    /// The cluster of the client's server.
+    cluster: Option<ClusterId>,
+    /// For each server, in how many measurements in a row it was nearer than the client's own.
+    /// Empty before the first measurement.
+    wins: Vec<u32>,
+    /// The number of recent moves. Each measurement that finds no nearer server takes one off.
+    moves: u32,
+    /// The server to move to.
+    target: Option<usize>,
+    look_at: HostTime,
+    /// The server that the client left, until a majority has served it at the new one.
+    left: Option<usize>,
+    /// When the client returns, unless the new server is ready for requests by then.
+    return_at: Option<HostTime>,
+}
+
+impl Nearest {
+    pub(super) const fn belongs_to(&mut self, cluster: ClusterId) {
+        self.cluster = Some(cluster);
+    }
+
+    pub(super) const fn is_served(&mut self) {
+        self.left = None;
+    }
+
+    /// Forgets the comparisons with a server whose connection has ended. Returns the server to go
+    /// back to, if that connection was a move that failed.
+    pub(super) fn link_down(&mut self) -> Option<usize> {
+        self.wins.fill(0);
+        (self.target, self.return_at) = (None, None);
+        self.left.take()
+    }
+
+    /// Compares the round trips of all servers with `own`, that of the client's server.
+    fn compare(&mut self, own: Option<Duration>, round_trips: &[Option<Duration>]) {
+        let is_nearer = |(own, other): (Duration, Duration)| {
+            own.saturating_sub(other) >= GAIN_MIN.max(own / GAIN_PARTS)
+        };
+        self.wins.resize(round_trips.len(), 0);
+        for (wins, other) in self.wins.iter_mut().zip(round_trips) {
+            *wins = match own.zip(*other).is_some_and(is_nearer) {
+                true => wins.saturating_add(1),
+                false => 0,
+            };
+        }
+        let all = self.wins.iter().zip(round_trips).enumerate();
+        let proved = all.filter(|(_, (wins, _))| **wins >= WINS_MIN << self.moves);
+        let nearest = proved.min_by_key(|(_, (_, round_trip))| **round_trip);
+        self.target = nearest.map(|(server, _)| server);
+        if self.wins.iter().all(|wins| *wins == 0) {
+            self.moves = self.moves.saturating_sub(1);
+        }
+    }
+}
+
+impl Client {
+    /// How long the caller waits before it measures all servers: at most `longest`, and a random
+    /// time, so that clients do not measure together. `None` if there is only one server.
+    pub fn pause_before_measuring(&mut self, longest: Duration) -> Option<Duration> {
+        let wins = self.nearest.wins.iter().max();
+        let longest = match wins.is_none_or(|wins| *wins == 1) {
+            true => longest.min(SOON),
+            false => longest,
+        };
+        (self.settings.servers > 1).then(|| self.half_to_all(longest))
+    }
+
+    /// Begins the measurement of one server, for [`super::Input::Measured`].
+    pub fn probe(&self) -> Probe {
+        Probe::new(&self.settings, self.nearest.cluster)
+    }
+
+    pub(super) fn measured(&mut self, round_trips: &[Option<Duration>]) {
+        assert!(
+            round_trips.len() == self.settings.servers,
+            "each server is measured"
+        );
+        let own = round_trips.get(self.link.server()).copied().flatten();
+        self.nearest.compare(own, round_trips);
+    }
+
+    /// Begins a move if this is the moment for it, and gives up one that takes too long.
+    pub(super) fn move_due(&mut self) {
+        if self.link.phase != Phase::Ready {
+            return match self.nearest.return_at {
+                Some(at) if self.now >= at => self.drop_link(),
+                Some(at) => self.wake_by(at),
+                None => {}
+            };
+        }
+        self.nearest.return_at = None;
+        let Some(target) = self.nearest.target else {
+            return;
+        };
+        if !self.pending.is_empty() || self.now < self.nearest.look_at {
+            return;
+        }
+        if !self.all_lasts_until(self.now.plus(SLACK)) {
+            self.nearest.look_at = self.now.plus(LOOK_EVERY);
+            return;
+        }
+        let left = self.link.server();
+        self.move_link(target);
+        self.nearest.left = Some(left);
+        self.nearest.return_at = Some(self.now.plus(MOVE_PATIENCE));
+        self.nearest.moves = MOVES_MAX.min(self.nearest.moves + 1);
+    }
+
+    /// Whether the session and all grants last until `end` without a renewal.
+    fn all_lasts_until(&self, end: HostTime) -> bool {
+        let session = self.session.open.iter().map(|open| open.until());
+        let grants = self.holds.values().filter_map(|hold| self.until(hold));
+        session.chain(grants).all(|until| until >= end)
+    }
+}

@@ -1,0 +1,314 @@
+//! Releases, and claims that were given up, are settled however long that takes.
+
+use super::*;
+use crate::protocol::command::Write;
+
+fn released() -> Reply {
+    let answer = Answer::Released {
+        fence: FENCE,
+        already: false,
+        entered: 0,
+    };
+    decided(answer, None)
+}
+
+/// A client that holds a lock which only a release ends.
+fn holder() -> World {
+    let mut world = World::plain();
+    world.want(acquire(Life::Static, 0));
+    world.answer(&granted(Life::Static));
+    world.take_heard();
+    world
+}
+
+pub(super) fn servers_are_away(world: &mut World) {
+    world.unreachable = true;
+    world.server_dies();
+}
+
+pub(super) fn servers_are_back(world: &mut World) {
+    world.unreachable = false;
+    world.pass(3_000);
+}
+
+#[test]
+fn a_release_comes_to_a_server_though_its_user_left_before_there_was_one() {
+    let mut world = holder();
+    servers_are_away(&mut world);
+    let call = world.want(Want::Ask(Ask::release(proof(None))));
+    world.step(Input::Abandon { call });
+    assert!(!world.client.is_settled());
+    world.pass(600_000);
+    servers_are_back(&mut world);
+    assert!(is_release(&world.answer(&released()).ask));
+    assert!(world.client.is_settled());
+}
+
+#[test]
+fn a_release_continues_after_its_caller_got_a_timeout() {
+    let mut world = holder();
+    servers_are_away(&mut world);
+    let call = world.want(Want::Release { fence: FENCE });
+    world.pass(30_000);
+    let may_yet = Failed::TimedOut { sent: true };
+    assert_eq!(failed(&world, call), Some(&may_yet));
+    servers_are_back(&mut world);
+    // The first server that gets the release dies with it, and the next one has no quorum.
+    world.server_dies();
+    world.pass(1_000);
+    world.answer(&Reply::Failed(Failure::NoQuorum));
+    world.pass(1_000);
+    assert!(is_release(&world.answer(&released()).ask));
+    assert!(world.client.is_settled());
+}
+
+#[test]
+fn however_much_is_asked_a_lock_can_be_given_back() {
+    let mut world = holder();
+    for _ in 0..CALLS_MAX {
+        world.want(Want::Ask(Ask::Servers));
+    }
+    let call = world.want(Want::Release { fence: FENCE });
+    assert_eq!(failed(&world, call), None);
+    assert_eq!(world.client.belief(FENCE), None);
+    assert_eq!(world.asked_for(is_release).len(), 1);
+    let other = Fence::new(99);
+    let foreign = Proof {
+        fence: other,
+        ..proof(None)
+    };
+    let call = world.want(Want::Ask(Ask::release(foreign)));
+    assert_eq!(
+        failed(&world, call),
+        Some(&Failed::Busy),
+        "nothing of its own"
+    );
+}
+
+#[test]
+fn a_session_that_was_closed_while_no_server_was_there_is_closed_later() {
+    let mut world = World::session();
+    servers_are_away(&mut world);
+    let call = world.want(Want::CloseSession);
+    world.step(Input::Abandon { call });
+    world.pass(40_000);
+    servers_are_back(&mut world);
+    world.answer(&Reply::Resumed);
+    let asked: Vec<Ask> = world
+        .asked
+        .iter()
+        .map(|asked| asked.request.ask.clone())
+        .collect();
+    assert_eq!(
+        asked,
+        [Ask::CloseSession { session: SESSION }],
+        "nothing keeps it alive"
+    );
+    let session = SESSION;
+    // A new claim in the meantime belongs to the next session.
+    world.want(acquire(Life::Session, 0));
+    assert_eq!(world.asked.len(), 1);
+    world.answer(&decided(Answer::SessionClosed { session }, None));
+    let asked = world.answer(&opened()).ask;
+    assert!(matches!(asked, Ask::OpenSession { .. }));
+    assert!(is_claim(&world.asked[0].request.ask));
+    world.pass(3_400);
+    let is_kept = |ask: &Ask| matches!(ask, Ask::KeepAlive { .. });
+    assert_eq!(
+        world.asked_for(is_kept).len(),
+        1,
+        "the new one is kept alive"
+    );
+}
+
+/// The server that got the claim may have granted it, and no one else would ever release it.
+#[test]
+fn after_an_outage_a_claim_that_was_given_up_is_settled_before_the_next_one() {
+    for life in [Life::Session, Life::Static] {
+        let mut world = World::session();
+        world.want(acquire(life, 60_000));
+        let first = world.asked[0].request.client;
+        servers_are_away(&mut world);
+        world.pass(300_000);
+        let again = world.want(acquire(life, 0));
+        let other = Acquire::of(
+            Parts::one(Key::from_path("other").unwrap(), Mode::Exclusive),
+            life,
+        );
+        world.want(Want::Acquire {
+            acquire: other,
+            renew: true,
+        });
+        servers_are_back(&mut world);
+        world.answer_keeping();
+        let claims = world.asked_for(is_claim);
+        assert_eq!(
+            claims.len(),
+            2,
+            "the given up one, and the one for another lock"
+        );
+        assert_eq!(
+            seq_of(&claims[0].request.client),
+            seq_of(&first),
+            "the same request"
+        );
+        let Ask::Acquire(settled) = &claims[0].request.ask else {
+            panic!("a claim")
+        };
+        assert_eq!(settled.wait_ms, 0, "the retry must not be queued");
+        let number = claims[0].number;
+        world.reply(number, &granted_in_session(life));
+        world.asked.remove(0); // the claim itself
+        for what in ["at once", "also on the next connection"] {
+            let asked = world.asked.iter().map(|one| &one.request.ask);
+            let asked: Vec<&Ask> = asked.collect();
+            let release = asked.iter().position(|ask| is_release(ask));
+            let claim = asked.iter().position(|ask| names(ask, &path()));
+            assert!(release.is_some() && claim > release, "{what}: {asked:?}");
+            world.server_dies();
+            world.answer_keeping();
+        }
+        assert_eq!(failed(&world, again), None);
+        assert_eq!(world.client.belief(FENCE), None);
+    }
+}
+
+fn names(ask: &Ask, key: &Key) -> bool {
+    matches!(ask, Ask::Acquire(acquire) if acquire.parts.of(key).is_some())
+}
+
+fn seq_of(client: &command::Client) -> u64 {
+    match client {
+        command::Client::Session { seq, .. } => seq.get(),
+        other => panic!("{other:?}"),
+    }
+}
+
+/// The log knows which claims wait in a session.
+#[test]
+fn a_wait_in_a_session_is_ended_by_the_session() {
+    let mut world = World::session();
+    let call = world.want(acquire(Life::Session, 60_000));
+    let claim = world.asked.remove(0).number;
+    world.reply(claim, &queued());
+    world.step(Input::Abandon { call });
+    let cancel = world.asked.remove(0).request;
+    assert_eq!(cancel.ask, Ask::Cancel { ticket: TICKET });
+    assert_eq!(seq_of(&cancel.client), 2);
+}
+
+#[test]
+fn a_cancelled_claim_without_a_final_answer_does_not_block_its_lock() {
+    let cancelled = decided(Answer::Cancelled { ticket: TICKET }, None);
+    for reply in [cancelled, refused(Refusal::NoSuchTicket)] {
+        let mut world = World::plain();
+        let call = world.want(acquire(Life::Static, 60_000));
+        world.answer(&queued());
+        world.step(Input::Abandon { call });
+        world.answer(&reply);
+        let again = world.want(acquire(Life::Static, 0));
+        world.pass(world.client.settings.share().as_millis() as u64);
+        assert_eq!(world.servers.len(), 2, "the next server is asked");
+        world.answer(&refused(Refusal::Cancelled));
+        world.answer(&granted(Life::Static));
+        assert!(world.heard.iter().any(|output| is_ok(output, again)));
+    }
+}
+
+#[test]
+fn as_many_waits_as_a_session_can_have_are_all_ended() {
+    let mut world = World::session();
+    let mut calls = Vec::new();
+    for number in 0..crate::base::limits::SESSION_WINDOW {
+        let key = Key::from_path(&format!("k/{number}")).unwrap();
+        let acquire = Acquire {
+            wait_ms: 60_000,
+            ..Acquire::of(Parts::one(key, Mode::Exclusive), Life::Session)
+        };
+        let renew = true;
+        calls.push(world.want(Want::Acquire { acquire, renew }));
+    }
+    let claims = core::mem::take(&mut world.asked);
+    for (ticket, claim) in (1..).map(TicketId::new).zip(&claims) {
+        let position = 1;
+        world.reply(
+            claim.number,
+            &decided(Answer::Queued { ticket, position }, None),
+        );
+    }
+    // The last ones first.
+    for call in calls.into_iter().rev() {
+        world.step(Input::Abandon { call });
+    }
+    let mut ended = 0;
+    while !world.asked.is_empty() {
+        let asked = world.asked.remove(0);
+        let Ask::Cancel { ticket } = asked.request.ask else {
+            panic!("{asked:?}")
+        };
+        let of = usize::try_from(ticket.get()).unwrap();
+        world.reply(claims[of - 1].number, &refused(Refusal::Cancelled));
+        world.reply(asked.number, &decided(Answer::Cancelled { ticket }, None));
+        ended += 1;
+    }
+    assert_eq!(ended, claims.len());
+    assert!(world.client.is_settled());
+}
+
+#[test]
+fn a_conversion_that_was_given_up_is_known_in_the_end() {
+    let mut world = holder();
+    let call = world.want(Want::Convert {
+        fence: FENCE,
+        parts: Parts::one(path(), Mode::Exclusive),
+        wait_ms: 0,
+    });
+    world.step(Input::Abandon { call });
+    servers_are_away(&mut world);
+    world.pass(120_000);
+    assert!(world.take_heard().contains(&lost(Loss::Converted)));
+    servers_are_back(&mut world);
+    let became = Grant {
+        fence: Fence::new(18),
+        ..grant(Life::Static)
+    };
+    let asked = world.answer(&decided(Answer::Granted(became), Some(TOKEN)));
+    assert!(matches!(asked.ask, Ask::Convert(_)));
+    let fences = world.asked.iter().map(|asked| match &asked.request.ask {
+        Ask::Release { proof, .. } => proof.fence.get(),
+        other => panic!("{other:?}"),
+    });
+    assert_eq!(fences.collect::<Vec<_>>(), [17, 18]);
+}
+
+/// A grant that the client holds in another session, or in none, can't be changed in this one: no
+/// server would accept both.
+#[test]
+fn what_proves_a_grant_of_a_lost_session_is_asked_outside_of_the_next_one() {
+    let mut world = World::session();
+    world.pass(3_400);
+    world.answer(&refused(Refusal::SessionGone));
+    world.answer(&opened_as(SessionId::new(0x56)));
+    let write = Write {
+        value: Some(Bytes::from_static(b"v")),
+        ..Write::on(path())
+    };
+    let of_lost = proof(Some(SESSION));
+    world.want(Want::Ask(Ask::Write {
+        write: Box::new(write),
+        proof: Some(of_lost.clone()),
+    }));
+    let to = TICKET;
+    world.want(Want::Ask(Ask::Transfer { proof: of_lost, to }));
+    let clients = world.asked.iter().map(|asked| asked.request.client);
+    let is_named = |client| matches!(client, command::Client::Key(_));
+    assert_eq!(clients.filter(|client| is_named(*client)).count(), 2);
+}
+
+fn opened_as(session: SessionId) -> Reply {
+    let answer = Answer::SessionOpened {
+        session,
+        ttl_ms: 10_000,
+    };
+    decided(answer, Some(SECRET))
+}

@@ -1,0 +1,119 @@
+//! Servers of a later version send what this client does not know.
+
+use super::*;
+use crate::node::input::{Query, Watch, Watched};
+use crate::query::{
+    Claim, EventId, EventPage, EventQuery, HolderView, LockView, Scope, Transition, What,
+};
+use crate::wire::client::{ServerMessage, opcodes};
+use crate::wire::codes;
+
+impl World {
+    /// The server answers with another value in a register of one byte.
+    fn answer_with(&mut self, reply: &Reply, (register, known, value): (u16, u8, u8)) {
+        let number = self.asked.remove(0).number;
+        let (link, connection) = self.connection.as_mut().unwrap();
+        let (link, mut out) = (*link, BytesMut::new());
+        assert!(connection.reply(&config(), number, reply, &mut out));
+        let [high, low] = register.to_be_bytes();
+        let at = out.windows(3).position(|three| three == [high, low, known]);
+        out[at.expect("the answer sets it") + 2] = value;
+        let bytes = out.freeze();
+        self.step(Input::Received { link, bytes });
+    }
+}
+
+fn holder() -> World {
+    let mut world = World::plain();
+    world.want(acquire(LEASE, 0));
+    world.answer(&granted(LEASE));
+    world.take_heard();
+    world
+}
+
+#[test]
+fn an_event_of_a_new_kind_is_stepped_over() {
+    let mut world = holder();
+    let moment = |number| EventId {
+        slot: Slot::new(9),
+        number,
+    };
+    let transition = |number, what| Transition {
+        moment: moment(number),
+        stamp: ClusterTime::ZERO,
+        key: path(),
+        what,
+        claim: Claim::Grant(FENCE),
+        mode: Mode::Exclusive,
+        delay_ms: 0,
+        holder: Bytes::new(),
+        cause: None,
+    };
+    let call = world.want(Want::Ask(Ask::Watch(Watch {
+        what: Watched::Locks(EventQuery {
+            of: Scope::Lock(path()),
+            after: Some(moment(0)),
+            limit: 10,
+        }),
+        wait_ms: 15_000,
+    })));
+    let known = transition(2, What::Granted);
+    let page = EventPage {
+        transitions: vec![transition(1, What::Written), known.clone()],
+        upto: moment(2),
+        is_cut: false,
+    };
+    let (slot, stamp) = (Slot::new(9), ClusterTime::ZERO);
+    world.answer_with(
+        &Reply::Events { page, slot, stamp },
+        (opcodes::EVENT, 12, 13),
+    );
+    let heard = world.take_heard();
+    let [
+        Output::Answer {
+            call: of,
+            result: Ok(ServerMessage::Events { page, .. }),
+        },
+    ] = &heard[..]
+    else {
+        panic!("{heard:?}")
+    };
+    assert_eq!((*of, &page.transitions), (call, &vec![known]));
+    assert!(page.is_cut, "its user asks how the lock is");
+    assert_eq!(world.servers.len(), 1);
+    assert!(world.believes_ms().is_some());
+}
+
+#[test]
+fn a_query_whose_answer_is_not_understood_fails_alone() {
+    let mut world = holder();
+    let call = world.want(Want::Ask(Ask::Read(Query::Inspect { key: path() })));
+    let view = LockView {
+        key: path(),
+        holders: vec![HolderView {
+            holder: Bytes::new(),
+            mode: Mode::Shared,
+            fence: FENCE,
+            session: None,
+            held_ms: 1,
+            remaining_ms: None,
+            revoked_ms: None,
+            entered: 0,
+            others: vec![],
+        }],
+        delays: vec![],
+        waiters: vec![],
+        waiting: 0,
+        card: None,
+    };
+    let (slot, stamp) = (Slot::new(9), ClusterTime::ZERO);
+    world.answer_with(
+        &Reply::Lock { view, slot, stamp },
+        (opcodes::LOCK_MODE, 1, 99),
+    );
+    match failed(&world, call) {
+        Some(Failed::Rejected(no)) => assert_eq!(no.code, codes::UNSUPPORTED.number),
+        other => panic!("{other:?}"),
+    }
+    assert_eq!(world.servers.len(), 1);
+}

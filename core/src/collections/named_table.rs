@@ -1,0 +1,238 @@
+//! Records that are found by their names, and that become due at a time. Indexes and timers belong to
+//! the table, so a record that is added or removed is added or removed in all of them.
+
+use super::hash_index::{Hasher, Index};
+use super::sorted_index::{Position, Sorted};
+use super::table::{Ref, Table};
+use super::timers::Timers;
+use crate::base::ids::ZoneId;
+use alloc::vec::Vec;
+use core::cmp::Ordering;
+use core::ops::{Bound, Deref, DerefMut};
+
+/// Compares two names.
+pub(crate) type NameOrder<N> = fn(&N, &N) -> Ordering;
+
+/// A record with a name that is unique in its zone.
+pub(crate) trait NamedRecord: Clone {
+    type Name: Eq + ?Sized;
+    /// The order of the timers: a time, and then a name, so that there are no ties. Records that
+    /// never become due have none.
+    type Due: Ord;
+
+    /// The order of the names, if queries list these records. Only then the table has an ordered
+    /// index.
+    const ORDER: Option<NameOrder<Self::Name>> = None;
+
+    fn hash(hasher: Hasher, zone: ZoneId, name: &Self::Name) -> u64;
+
+    /// The zone and the name. `None` if the record is not found by them any more.
+    fn name(&self) -> Option<(ZoneId, &Self::Name)>;
+
+    /// When the record becomes due, if it has a timer.
+    fn due(&self) -> Self::Due;
+}
+
+fn hash_of<T: NamedRecord>(hasher: Hasher, record: &T) -> Option<u64> {
+    let (zone, name) = record.name()?;
+    Some(T::hash(hasher, zone, name))
+}
+
+/// Compares the zones and names of two records of a kind that is listed.
+fn compare<T: NamedRecord>(a: (ZoneId, &T::Name), b: (ZoneId, &T::Name)) -> Ordering {
+    let by_name = || T::ORDER.map_or(Ordering::Equal, |order| order(a.1, b.1));
+    a.0.cmp(&b.0).then_with(by_name)
+}
+
+/// A table with an index of the records' names, and with timers for some of the records.
+#[derive(Debug)]
+pub(crate) struct NamedTable<T> {
+    table: Table<T>,
+    index: Index<T>,
+    sorted: Sorted<T>,
+    timers: Timers<T>,
+    hasher: Hasher,
+}
+
+impl<T> Default for NamedTable<T> {
+    fn default() -> Self {
+        Self::new(Hasher::default())
+    }
+}
+
+impl<T> NamedTable<T> {
+    pub(crate) fn new(hasher: Hasher) -> Self {
+        Self {
+            table: Table::default(),
+            index: Index::default(),
+            sorted: Sorted::default(),
+            timers: Timers::default(),
+            hasher,
+        }
+    }
+
+    /// Reserves room for the names of this many records.
+    pub(crate) fn reserve(&mut self, records: usize) {
+        self.index.reserve(records);
+    }
+
+    /// The records that become due.
+    pub(crate) const fn timers(&self) -> &Timers<T> {
+        &self.timers
+    }
+
+    pub(crate) const fn hasher(&self) -> Hasher {
+        self.hasher
+    }
+}
+
+impl<T> Deref for NamedTable<T> {
+    type Target = Table<T>;
+
+    fn deref(&self) -> &Table<T> {
+        &self.table
+    }
+}
+
+/// The records alone, for changes that keep their names, and for rings and snapshots. If a record
+/// becomes due at another time, [`NamedTable::set_timer`] must follow.
+impl<T> DerefMut for NamedTable<T> {
+    fn deref_mut(&mut self) -> &mut Table<T> {
+        &mut self.table
+    }
+}
+
+impl<T: NamedRecord> NamedTable<T> {
+    /// The record with this name.
+    pub(crate) fn named(&self, zone: ZoneId, name: &T::Name) -> Option<Ref<T>> {
+        let is_it = |at| self.table.at(at).name() == Some((zone, name));
+        self.index.find(T::hash(self.hasher, zone, name), is_it)
+    }
+
+    /// Like [`Self::named`], but returns the record itself.
+    pub(crate) fn get(&self, zone: ZoneId, name: &T::Name) -> Option<&T> {
+        self.named(zone, name).map(|at| self.table.at(at))
+    }
+
+    /// The records of a zone from a name on, in [`NamedRecord::ORDER`].
+    pub(crate) fn listed<'a>(
+        &'a self,
+        zone: ZoneId,
+        from: Bound<&T::Name>,
+    ) -> impl Iterator<Item = (Ref<T>, &'a T)> + use<'a, T> {
+        let all = self.sorted.iter_from(self.seek(zone, from));
+        let all = all.map(|at| (at, self.table.at(at)));
+        all.take_while(move |(_, record)| record.name().is_some_and(|(of, _)| of == zone))
+    }
+
+    fn seek(&self, zone: ZoneId, from: Bound<&T::Name>) -> Position {
+        self.sorted.seek(|at| {
+            self.table.at(at).name().is_some_and(|own| match from {
+                Bound::Included(name) => compare::<T>(own, (zone, name)).is_lt(),
+                Bound::Excluded(name) => compare::<T>(own, (zone, name)).is_le(),
+                Bound::Unbounded => own.0 < zone,
+            })
+        })
+    }
+
+    /// Where a record belongs in the ordered index. `None` if it is not listed.
+    fn position_of(&self, at: Ref<T>) -> Option<Position> {
+        let (zone, name) = T::ORDER.and_then(|_| self.table.at(at).name())?;
+        Some(self.seek(zone, Bound::Included(name)))
+    }
+
+    /// The listed records in order, found without the ordered index.
+    fn sort(&self) -> Vec<Ref<T>> {
+        let all = self.table.iter().take_while(|_| T::ORDER.is_some());
+        let all = all.filter_map(|(at, record)| Some((record.name()?, at)));
+        let mut all: Vec<_> = all.collect();
+        all.sort_unstable_by(|a, b| compare::<T>(a.0, b.0));
+        all.into_iter().map(|(_, at)| at).collect()
+    }
+
+    pub(crate) fn insert(&mut self, record: T) -> Ref<T> {
+        let name = hash_of(self.hasher, &record);
+        let at = self.table.insert(record);
+        if let Some(name) = name {
+            let (table, hasher) = (&self.table, self.hasher);
+            let rehash = |at| hash_of(hasher, table.at(at)).unwrap_or_default();
+            self.index.insert(name, at, rehash);
+        }
+        if let Some(position) = self.position_of(at) {
+            self.sorted.insert(position, at);
+        }
+        at
+    }
+
+    pub(crate) fn remove(&mut self, at: Ref<T>) -> T {
+        self.stop_timer(at);
+        self.forget_name(at);
+        self.table.remove(at)
+    }
+
+    /// Removes the record from the indexes. It stays, and must not have a name from then on.
+    pub(crate) fn forget_name(&mut self, at: Ref<T>) {
+        if let Some(name) = hash_of(self.hasher, self.table.at(at)) {
+            self.index.remove(name, at);
+        }
+        if let Some(position) = self.position_of(at) {
+            self.sorted.remove(position, at);
+        }
+    }
+
+    /// Starts the record's timer, or moves it after its time has changed.
+    pub(crate) fn set_timer(&mut self, at: Ref<T>) {
+        let table = &self.table;
+        if let Some((zone, _)) = table.at(at).name() {
+            self.timers.set(zone, at, |at| table.at(at).due());
+        }
+    }
+
+    pub(crate) fn stop_timer(&mut self, at: Ref<T>) {
+        let table = &self.table;
+        if self.timers.has(at)
+            && let Some((zone, _)) = table.at(at).name()
+        {
+            self.timers.clear(zone, at, |at| table.at(at).due());
+        }
+    }
+
+    /// Builds the indexes after a snapshot was read. Returns whether all names are different.
+    #[must_use]
+    pub(crate) fn rebuild_index(&mut self) -> bool {
+        let (table, hasher) = (&self.table, self.hasher);
+        let name = |record: &T| hash_of(hasher, record);
+        let index = Index::of_table(table, name, |a, b| a.name() == b.name());
+        let is_sound = index.is_some();
+        self.index = index.unwrap_or_default();
+        self.sorted = Sorted::of(&self.sort());
+        is_sound
+    }
+
+    /// Whether the ordered index has each listed record, in order.
+    fn is_sorted(&self) -> bool {
+        let all = || self.sorted.iter_from(Position::default());
+        let names = || all().filter_map(|at| self.table.peek(at)?.name());
+        let listed = self.iter().take_while(|_| T::ORDER.is_some());
+        let listed = listed.filter_map(|(_, record)| record.name()).count();
+        names().is_sorted_by(|a, b| compare::<T>(*a, *b).is_lt())
+            && names().count() == listed
+            && all().count() == listed
+    }
+
+    /// Whether each record is found by its name, and the timers are in order. `is_timed` tells which
+    /// records must have one.
+    pub(crate) fn is_sound(&self, is_timed: impl Fn(&T) -> bool) -> bool {
+        let names = || {
+            self.iter()
+                .filter_map(|(at, record)| Some((at, record.name()?)))
+        };
+        let timed = || self.iter().filter(|(_, record)| is_timed(record));
+        names().all(|(at, (zone, name))| self.named(zone, name) == Some(at))
+            && names().count() == self.index.len()
+            && self.is_sorted()
+            && timed().all(|(at, _)| self.timers.has(at))
+            && timed().count() == self.timers.len()
+            && self.timers.is_sound(|at| self.table.at(at).due())
+    }
+}

@@ -1,0 +1,198 @@
+//! Timers: a heap of references to records for each zone, eight bytes for each record.
+//!
+//! Records are ordered by deadline and then by their identifier. This order has no ties, so it is the
+//! same on every server, whatever the shape of the heap.
+
+use super::table::Ref;
+use crate::base::ids::ZoneId;
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+
+/// With four children for each node, the heap is half as deep as with two, and siblings share a
+/// cache line.
+const CHILDREN: usize = 4;
+const NOWHERE: u32 = u32::MAX;
+
+/// The records that have a deadline.
+#[derive(Debug)]
+pub(crate) struct Timers<T> {
+    heaps: BTreeMap<ZoneId, Vec<Ref<T>>>,
+    /// The first record of each heap, in order.
+    firsts: Vec<(ZoneId, Ref<T>)>,
+    /// The position in its heap for each slot of the table.
+    indexes: Vec<u32>,
+}
+
+/// The heap of one zone, while it is changed.
+struct Heap<'a, T> {
+    records: &'a mut Vec<Ref<T>>,
+    indexes: &'a mut Vec<u32>,
+}
+
+impl<T> Default for Timers<T> {
+    fn default() -> Self {
+        Self {
+            heaps: BTreeMap::new(),
+            firsts: Vec::new(),
+            indexes: Vec::new(),
+        }
+    }
+}
+
+impl<T> Timers<T> {
+    /// The record with the earliest deadline, in one zone or in all.
+    pub(crate) fn first(&self, zone: Option<ZoneId>) -> Option<Ref<T>> {
+        match zone {
+            Some(zone) => self.heaps.get(&zone)?.first().copied(),
+            None => self.firsts.first().map(|(_, at)| *at),
+        }
+    }
+
+    /// The first record of each zone, the earliest one first.
+    pub(crate) fn firsts(&self) -> &[(ZoneId, Ref<T>)] {
+        &self.firsts
+    }
+
+    /// The number of records with a deadline.
+    pub(crate) fn len(&self) -> usize {
+        self.heaps.values().map(Vec::len).sum()
+    }
+
+    /// Whether this record has a deadline.
+    pub(crate) fn has(&self, at: Ref<T>) -> bool {
+        self.index(at).is_some()
+    }
+
+    /// Adds or moves a record after its deadline was set. `key` returns its sort key.
+    pub(crate) fn set<K: Ord>(&mut self, zone: ZoneId, at: Ref<T>, key: impl Fn(Ref<T>) -> K) {
+        let before = self.index(at);
+        let mut heap = self.heap(zone);
+        let index = before.unwrap_or_else(|| {
+            heap.records.push(at);
+            heap.records.len() - 1
+        });
+        let index = heap.rise(index, at, &key);
+        heap.sink(index, at, &key);
+        if index == 0 {
+            self.sort_first(zone, &key);
+        }
+    }
+
+    /// Removes a record, if it is in the heap. Must be called before the record is removed from its
+    /// table.
+    pub(crate) fn clear<K: Ord>(&mut self, zone: ZoneId, at: Ref<T>, key: impl Fn(Ref<T>) -> K) {
+        let Some(index) = self.index(at) else {
+            return;
+        };
+        let mut heap = self.heap(zone);
+        heap.note(at, NOWHERE);
+        if let Some(last) = heap.records.pop().filter(|last| *last != at) {
+            let index = heap.rise(index, last, &key);
+            heap.sink(index, last, &key);
+        }
+        if index == 0 {
+            self.sort_first(zone, &key);
+        }
+    }
+
+    /// Checks the order of the heaps and of their first records, and the stored positions.
+    pub(crate) fn is_sound<K: Ord>(&self, key: impl Fn(Ref<T>) -> K) -> bool {
+        let is_heap = |heap: &Vec<Ref<T>>| {
+            heap.iter().enumerate().all(|(index, at)| {
+                let parent = index.checked_sub(1).and_then(|p| heap.get(p / CHILDREN));
+                let is_in_order = parent.is_none_or(|parent| key(*parent) <= key(*at));
+                self.index(*at) == Some(index) && is_in_order
+            })
+        };
+        let heaps = self.heaps.iter();
+        let firsts = heaps.filter_map(|(zone, heap)| Some((*zone, *heap.first()?)));
+        let mut firsts: Vec<_> = firsts.collect();
+        firsts.sort_by_key(|(_, at)| key(*at));
+        self.heaps.values().all(is_heap) && firsts == self.firsts
+    }
+
+    fn index(&self, at: Ref<T>) -> Option<usize> {
+        let index = *self.indexes.get(at.slot())?;
+        if index == NOWHERE {
+            None
+        } else {
+            usize::try_from(index).ok()
+        }
+    }
+
+    fn heap(&mut self, zone: ZoneId) -> Heap<'_, T> {
+        Heap {
+            records: self.heaps.entry(zone).or_default(),
+            indexes: &mut self.indexes,
+        }
+    }
+
+    /// Moves a zone to its position, after its first record has changed.
+    fn sort_first<K: Ord>(&mut self, zone: ZoneId, key: &impl Fn(Ref<T>) -> K) {
+        if let Some(old) = self.firsts.iter().position(|(of, _)| *of == zone) {
+            self.firsts.remove(old);
+        }
+        if let Some(first) = self.first(Some(zone)) {
+            let own = key(first);
+            let new = self.firsts.partition_point(|(_, at)| key(*at) < own);
+            self.firsts.insert(new, (zone, first));
+        }
+    }
+}
+
+impl<T> Heap<'_, T> {
+    fn note(&mut self, at: Ref<T>, index: u32) {
+        if self.indexes.len() <= at.slot() {
+            self.indexes.resize(at.slot() + 1, NOWHERE);
+        }
+        if let Some(noted) = self.indexes.get_mut(at.slot()) {
+            *noted = index;
+        }
+    }
+
+    fn put(&mut self, index: usize, at: Ref<T>) {
+        if let Some(stands) = self.records.get_mut(index) {
+            *stands = at;
+        }
+        self.note(at, u32::try_from(index).unwrap_or(NOWHERE));
+    }
+
+    fn rise<K: Ord>(&mut self, from: usize, at: Ref<T>, key: &impl Fn(Ref<T>) -> K) -> usize {
+        let mut index = from;
+        let mine = key(at);
+        while let Some(above) = index.checked_sub(1).map(|index| index / CHILDREN)
+            && let Some(parent) = self.records.get(above).copied()
+            && mine < key(parent)
+        {
+            self.put(index, parent);
+            index = above;
+        }
+        self.put(index, at);
+        index
+    }
+
+    fn sink<K: Ord>(&mut self, from: usize, at: Ref<T>, key: &impl Fn(Ref<T>) -> K) {
+        let mut index = from;
+        let mine = key(at);
+        loop {
+            let first = index * CHILDREN + 1;
+            let end = self.records.len().min(first + CHILDREN);
+            let children = self.records.get(first..end).unwrap_or_default();
+            let least = (first..)
+                .zip(children)
+                .min_by_key(|(_, child)| key(**child));
+            let Some((below, child)) = least.map(|(below, child)| (below, *child)) else {
+                break;
+            };
+            if mine <= key(child) {
+                break;
+            }
+            self.put(index, child);
+            index = below;
+        }
+        self.put(index, at);
+    }
+}
+
+#[cfg(test)]
+mod tests;

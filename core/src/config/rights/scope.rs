@@ -1,0 +1,88 @@
+//! Finds the locks that a user's rights cover. `node::rights` decides by it about each request.
+
+use super::{Locks, ROOT, Right, Rights, Rule, SERVER, Verb};
+use crate::base::hash::hash64_after;
+use crate::base::ids::ZoneId;
+use alloc::vec::Vec;
+
+/// The locks of one zone on which one user may do one thing.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub struct Reach<'a> {
+    is_all: bool,
+    some: Vec<&'a Locks>,
+}
+
+impl Reach<'_> {
+    /// All locks.
+    pub const ALL: Self = Self {
+        is_all: true,
+        some: Vec::new(),
+    };
+
+    /// Whether it includes the lock with these canonical bytes.
+    pub fn has(&self, lock: &[u8]) -> bool {
+        self.is_all || self.some.iter().any(|locks| locks.has(lock))
+    }
+
+    /// Whether a rule that includes this lock names one of its pairs.
+    pub(crate) fn names(&self, lock: &[u8], pair: &[u8]) -> bool {
+        let mut rules = self.some.iter();
+        rules.any(|locks| locks.has(lock) && locks.names(pair))
+    }
+
+    /// The most patterns with which [`Self::has`] compares a lock.
+    pub(crate) const fn patterns(&self) -> usize {
+        if self.is_all { 0 } else { self.some.len() }
+    }
+
+    /// A hash of its patterns.
+    pub(crate) fn fingerprint(&self) -> u64 {
+        self.some.iter().fold(self.is_all.into(), |hash, locks| {
+            let (kind, bytes) = match locks {
+                Locks::All => (0, &[][..]),
+                Locks::Under(bytes) => (1, bytes.as_slice()),
+                Locks::One(bytes) => (2, bytes.as_slice()),
+                Locks::With(bytes) => (3, bytes.as_slice()),
+            };
+            hash64_after(hash64_after(hash, &[kind]), bytes)
+        })
+    }
+
+    /// Whether it includes all locks.
+    pub const fn has_all(&self) -> bool {
+        self.is_all
+    }
+
+    /// Whether it includes no lock.
+    pub const fn is_empty(&self) -> bool {
+        !self.is_all && self.some.is_empty()
+    }
+}
+
+impl Rights {
+    /// The rules that give rights to a user.
+    pub(super) fn rules_for(&self, user: &str) -> impl Iterator<Item = &Rule> {
+        self.rules.iter().filter(move |rule| rule.is_for(user))
+    }
+
+    /// The rights that rules give to a user.
+    pub fn rights_of(&self, user: &str) -> impl Iterator<Item = &Right> {
+        self.rules_for(user).map(|rule| &rule.right)
+    }
+
+    /// The locks of `zone` on which a user may do `verb`. Without a zone, only rules for all zones
+    /// count.
+    pub fn reach(&self, user: &str, verb: Verb, zone: Option<ZoneId>) -> Reach<'_> {
+        if user == ROOT || user == SERVER && verb == Verb::Read {
+            return Reach::ALL;
+        }
+        let rights = self.rights_of(user).filter(|right| {
+            right.verb.allows(verb) && (right.zone.is_none() || right.zone == zone)
+        });
+        let some: Vec<&Locks> = rights.map(|right| &right.locks).collect();
+        Reach {
+            is_all: some.contains(&&Locks::All),
+            some,
+        }
+    }
+}

@@ -1,0 +1,103 @@
+//! The limit of the locks that a user holds and waits for.
+
+use crate::base::ids::ZoneId;
+use crate::base::level::Level;
+use crate::config::{Enforcement, UserLimits, UserQuota};
+use crate::machine::Machine;
+use crate::protocol::answer::{Refusal, UserFull};
+use crate::protocol::command::{Acquire, Client, Command, Operation};
+use crate::protocol::lock_set::Parts;
+use alloc::boxed::Box;
+use core::num::NonZeroU32;
+
+/// How many locks a user has in a zone, and the limits there.
+pub(in crate::machine) struct Allowance<'a> {
+    user: &'a str,
+    zone: &'a str,
+    limits: UserLimits<'a>,
+    /// The number of locks that the user holds or waits for.
+    has: usize,
+}
+
+impl Allowance<'_> {
+    /// Refuses a claim that would give the user `wanted` of these locks, if that is too many.
+    pub(in crate::machine) fn check(&self, parts: &Parts, wanted: usize) -> Result<(), Refusal> {
+        let keys = parts.iter().map(|part| part.key.as_bytes());
+        let quotas = keys.map(|key| self.limits.of(Some(key)));
+        let max = quotas.fold(UserQuota::NONE, UserQuota::and).locks;
+        let has_room = |max| u32::try_from(self.has + wanted).is_ok_and(|locks| locks <= max);
+        let Some(max) = max.map(NonZeroU32::get).filter(|max| !has_room(*max)) else {
+            return Ok(());
+        };
+        let (user, zone) = (self.user.into(), self.zone.into());
+        Err(Refusal::UserFull(Box::new(UserFull { user, zone, max })))
+    }
+}
+
+impl Acquire {
+    /// How many locks the claim counts for its user. A claim for any of several counts as one.
+    pub(in crate::machine) fn locks_counted(&self) -> usize {
+        self.any.map_or_else(|| self.parts.count(), |_| 1)
+    }
+}
+
+impl Machine {
+    /// Whether a request is known from an earlier attempt, so that it starts nothing new.
+    pub(crate) fn has_request(&self, zone: ZoneId, client: Client) -> bool {
+        match client {
+            Client::None => false,
+            Client::Key(id) => {
+                let known = self.requests.get(zone, &id);
+                known.is_some_and(|known| known.forget_at > self.stamp)
+            }
+            Client::Session { id, seq, .. } => {
+                let session = self.session_of(zone, id).map(|at| self.sessions.at(at));
+                let mut answers = session.into_iter().flat_map(|session| &session.answers);
+                answers.any(|answer| answer.seq == seq)
+            }
+        }
+    }
+
+    /// What a user may have in a zone. `None` if no rule limits the number of locks.
+    pub(in crate::machine) fn allowance<'a>(
+        &'a self,
+        zone: ZoneId,
+        user: &'a [u8],
+    ) -> Option<Allowance<'a>> {
+        let rights = self.shared.rights();
+        let is_enforced = self.level >= Level::IN_TIME && rights.enforcement() == Enforcement::On;
+        let name = core::str::from_utf8(user).unwrap_or_default();
+        // Most clusters have no such limit, and need not search the rules for each claim.
+        if !is_enforced || name.is_empty() || !rights.limit_locks() {
+            return None;
+        }
+
+        Some(Allowance {
+            user: name,
+            zone: self.shared.zones().get(&zone).map_or("", |zone| &zone.name),
+            limits: rights.limits(name, zone),
+            has: self.users.get(zone, user).map_or(0, |user| user.locks),
+        })
+    }
+
+    /// Whether a command exceeds a limit of its user or its zone as things are. Until an entry
+    /// has removed them, expired locks and sessions count.
+    pub(in crate::machine) fn is_full_for(&self, command: &Command) -> bool {
+        let zone = command.zone;
+        if let Operation::Acquire(acquire) = &command.operation {
+            let allowance = self.allowance(zone, &command.principal);
+            let allowed = allowance.map(|of| of.check(&acquire.parts, acquire.locks_counted()));
+            let free = acquire.wait_ms == 0;
+            matches!(allowed, Some(Err(_)))
+                || self.exceeded(zone, acquire.parts.count(), free).is_some()
+        } else if let Operation::Convert(convert) = &command.operation {
+            let parts = convert.parts.count();
+            convert.wait_ms > 0 && self.exceeded(zone, parts, false).is_some()
+        } else if let Operation::OpenSession { identifier, .. } = &command.operation {
+            let judged = self.plan_session(command, identifier);
+            matches!(judged, Err(Refusal::Quota { .. }))
+        } else {
+            false
+        }
+    }
+}

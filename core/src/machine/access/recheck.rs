@@ -1,0 +1,103 @@
+//! Checks the waiting claims after a change that takes away a right or a server, some in each entry
+//! (rule 42).
+//!
+//! Meanwhile no claim is served unchecked. Its user's rights are checked when its turn comes, when it is
+//! confirmed, and when a lock is transferred to it. Its servers are checked before every offer.
+
+use crate::base::ids::{TicketId, ZoneId};
+use crate::collections::table::Ref;
+use crate::config::Shared;
+use crate::machine::store::records::Ticket;
+use crate::machine::{Machine, Origin};
+use alloc::vec::Vec;
+use core::ops::Bound::{Excluded, Unbounded};
+
+/// A pass over the waiting claims, in the order of their zones and IDs.
+#[derive(Clone, Copy, Debug, Default)]
+pub(in crate::machine) struct Recheck {
+    /// Whether a user may have lost a right.
+    pub(in crate::machine) rights: bool,
+    /// Whether a server has stopped taking clients.
+    pub(in crate::machine) servers: bool,
+    /// Claims from this ID on were made after the last change.
+    pub(in crate::machine) before: TicketId,
+    /// The last claim that was checked.
+    pub(in crate::machine) after: (ZoneId, TicketId),
+    /// Whether another pass follows, for a change during this one. If each change began anew, many of
+    /// them would keep the pass from its end.
+    pub(in crate::machine) again: bool,
+}
+
+impl Machine {
+    /// Begins a pass if the present entry has taken something from the configuration `old`.
+    pub(in crate::machine) fn plan_recheck(&mut self, old: &Shared) {
+        let (had, has) = (old.rights(), self.shared.rights());
+        let rights =
+            had.enforcement() != has.enforcement() || !has.rules().starts_with(had.rules());
+        let mut nodes = old.members().iter().map(|member| member.node);
+        let servers = nodes.any(|node| old.takes_clients(node) && !self.shared.takes_clients(node));
+        if rights || servers {
+            let running = self.recheck.unwrap_or_default();
+            self.recheck = Some(Recheck {
+                rights: rights || running.rights,
+                servers: servers || running.servers,
+                before: Origin::after(self.applied.next()).ticket(),
+                after: running.after,
+                again: self.recheck.is_some(),
+            });
+        }
+    }
+
+    /// Checks the next claims, with about as many keys as an entry may free.
+    pub(in crate::machine) fn continue_recheck(&mut self) {
+        let Some(recheck) = self.recheck else {
+            return;
+        };
+        let (mut claims, mut keys, mut last) = (Vec::new(), 0, None);
+        for (at, ticket) in self.unchecked_claims(recheck) {
+            claims.push(at);
+            keys += self.keys_wanted(at);
+            if keys >= self.limits.expiry_batch {
+                last = Some((ticket.zone, ticket.id));
+                break;
+            }
+        }
+        self.recheck = (last.is_some() || recheck.again).then(|| Recheck {
+            after: last.unwrap_or_default(),
+            again: last.is_some() && recheck.again,
+            ..recheck
+        });
+        if recheck.servers {
+            self.leave_removed(&claims, self.stamp);
+        }
+        if recheck.rights {
+            self.end_forbidden_waits(&claims, self.stamp);
+        }
+    }
+
+    fn unchecked_claims(&self, recheck: Recheck) -> impl Iterator<Item = (Ref<Ticket>, &Ticket)> {
+        let (first, last) = recheck.after;
+        self.zones.range(first..).flat_map(move |(zone, _)| {
+            let from = if *zone == first {
+                Excluded(&last)
+            } else {
+                Unbounded
+            };
+            let claims = self.tickets.listed(*zone, from);
+            claims.take_while(move |(_, ticket)| ticket.id < recheck.before)
+        })
+    }
+
+    /// Whether a claim's user may have lost a right without a check.
+    pub(in crate::machine) fn awaits_recheck(&self, ticket: &Ticket) -> bool {
+        self.recheck
+            .is_some_and(|recheck| recheck.rights && ticket.id < recheck.before)
+    }
+
+    /// Checks the rights for a claim that may be served before the pass reaches it.
+    pub(in crate::machine) fn recheck_early(&mut self, at: Ref<Ticket>) {
+        if self.recheck.is_some() && self.awaits_recheck(self.tickets.at(at)) {
+            self.end_forbidden_waits(&[at], self.stamp);
+        }
+    }
+}

@@ -1,0 +1,133 @@
+//! Lets no command take effect by rights that its user has lost.
+//!
+//! Servers check each request before they propose it. But a server that was cut off may know only
+//! earlier rights, and a claim may wait while rights change. So a command names the configuration
+//! that allowed it, and the log refuses it if users or rights have changed since. Its server then
+//! checks the request again, and proposes it again if it is still allowed. The log could not check it
+//! alone: it knows the user, but not the API key.
+
+use crate::base::ids::{ChangeId, ZoneId};
+use crate::base::level::Level;
+use crate::base::limits::CONFIG_HISTORY_MAX;
+use crate::base::time::ClusterTime;
+use crate::collections::table::Ref;
+use crate::config::{Enforcement, Reach, Verb};
+use crate::machine::Machine;
+use crate::machine::store::records::Ticket;
+use crate::protocol::command::{Command, Operation};
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+
+impl Machine {
+    /// Whether a command can no longer take effect: its time is over, or its server must check the
+    /// rights of its user again.
+    pub(in crate::machine) fn is_outdated(&self, command: &Command) -> bool {
+        let checked = command.validity.checked;
+        command.validity.until < self.stamp
+            || checked.is_some_and(|by| self.has_new_rights(by) || self.kills_too_much(command))
+    }
+
+    /// The same for a renewal or keep-alive in an entry with the time `clock`. Only one that names a ttl
+    /// is checked again. The others add a ttl that was allowed, and must not be late (rule 22).
+    pub(in crate::machine) fn is_renewal_outdated(
+        &self,
+        command: &Command,
+        clock: ClusterTime,
+    ) -> bool {
+        let names_ttl =
+            matches!(command.operation, Operation::Renew { ttl_ms, .. } if ttl_ms.is_some());
+        let checked = command.validity.checked.filter(|_| names_ttl);
+        command.validity.until < clock || checked.is_some_and(|by| self.has_new_rights(by))
+    }
+
+    /// Whether users or their rights may have changed since the change `last`.
+    pub(crate) fn has_new_rights(&self, last: ChangeId) -> bool {
+        let changes = self.shared.history().rev();
+        let mut new = (1..).zip(changes.take_while(|past| past.mark.change > last));
+        // The history has only the latest changes.
+        new.any(|(count, past)| past.change.is_of_rights() || count == CONFIG_HISTORY_MAX)
+    }
+
+    /// Whether a command ends a session that has taken a lock, since the server's check, which the
+    /// user may not take from it. In a large session, an older grant that has joined it since is not
+    /// checked: no client knows of that one (`delivery/undelivered.rs`).
+    fn kills_too_much(&self, command: &Command) -> bool {
+        let Operation::Kill(kill) = &command.operation else {
+            return false;
+        };
+        let Some(reach) = self.reach_of(command.zone, &command.principal, Verb::Force) else {
+            return false;
+        };
+        let (session, checked) = ((command.zone, kill.session), command.validity.checked_fence);
+        let grants = self.keys_held_down_from(session, None);
+        let grants = grants.take_while(|(fence, _)| Some(*fence) > checked);
+        let held = grants.flat_map(|(_, keys)| keys);
+        let mut locks = held.chain(self.keys_wanted_in(session));
+        locks.any(|lock| !reach.has(lock))
+    }
+
+    /// The locks of a zone for which a user has a right. None if there is no limit.
+    fn reach_of(&self, zone: ZoneId, user: &[u8], verb: Verb) -> Option<Reach<'_>> {
+        let rights = self.shared.rights();
+        let is_enforced = self.level >= Level::IN_TIME && rights.enforcement() == Enforcement::On;
+        let user = core::str::from_utf8(user).ok();
+        let user = user.filter(|user| is_enforced && !user.is_empty())?;
+        let reach = rights.reach(user, verb, Some(zone));
+        (!reach.has_all()).then_some(reach)
+    }
+
+    /// Whether a claim is for a lock outside of `reach`.
+    fn wants_more_than(&self, ticket: &Ticket, reach: &Reach<'_>) -> bool {
+        // A claim for any of several locks returns to the others if its offer ends.
+        let others = ticket.callers.iter().flat_map(|callers| &callers.others);
+        let others = others.map(|part| part.key.as_bytes());
+        let mut locks = self.locks_wanted(ticket).chain(others);
+        locks.any(|lock| !reach.has(lock))
+    }
+
+    /// Whether the user of a waiting claim still has the right to its locks.
+    pub(in crate::machine) fn is_allowed(&self, ticket: &Ticket) -> bool {
+        let user = self.user_of_claim(ticket);
+        let reach = user.and_then(|user| self.reach_of(user.zone, &user.name, Verb::Lock));
+        reach.is_none_or(|reach| !self.wants_more_than(ticket, &reach))
+    }
+
+    /// Whether a claim is about to end, because its user has lost the right for it.
+    pub(in crate::machine) fn has_lost_right(&self, ticket: &Ticket) -> bool {
+        self.awaits_recheck(ticket) && !self.is_allowed(ticket)
+    }
+
+    /// Ends those of `claims` that wait for locks which their users may no longer have. Otherwise a
+    /// session would get such a lock, and could not be kept alive with it.
+    pub(in crate::machine) fn end_forbidden_waits(
+        &mut self,
+        claims: &[Ref<Ticket>],
+        now: ClusterTime,
+    ) {
+        let mut reaches = BTreeMap::new();
+        let is_forbidden = |at: &Ref<Ticket>| {
+            let ticket = self.tickets.at(*at);
+            let Some(user) = self.user_of_claim(ticket) else {
+                return false;
+            };
+            let reach = reaches.entry((user.zone, &user.name));
+            let reach = reach.or_insert_with(|| self.reach_of(user.zone, &user.name, Verb::Lock));
+            reach
+                .as_ref()
+                .is_some_and(|reach| self.wants_more_than(ticket, reach))
+        };
+        let forbidden: Vec<Ref<Ticket>> = claims.iter().copied().filter(is_forbidden).collect();
+        // The end of each ticket wakes its locks later.
+        let woken = self.woken.len();
+        for at in forbidden {
+            self.rejoin_queue(at, |ticket| {
+                ticket.deadline = ticket.deadline.min(now);
+                if let Some(callers) = &mut ticket.callers {
+                    callers.until = callers.until.min(now);
+                    callers.servers.clear(); // or they would count as servers that did not answer
+                }
+            });
+        }
+        self.woken.truncate(woken);
+    }
+}

@@ -1,0 +1,497 @@
+//! Executes each request once, and answers retries (docs/GUARANTEES.md, promise 7, rule 38).
+
+use crate::base::hash::{hash64, hash64_after};
+use crate::base::ids::{Fence, RequestId, RequestSeq, SessionId, Version, ZoneId};
+use crate::base::level::Level;
+use crate::base::limits::DEDUPE_MS;
+use crate::base::time::ClusterTime;
+use crate::collections::table::Ref;
+use crate::machine::store::records::{Numbered, Outcome, Request, Requester, Session};
+use crate::machine::{Machine, Origin, u64_of};
+use crate::protocol::answer::{Answer, Event, Refusal, Table as Limited};
+use crate::protocol::command::{Acquire, Client, Command, Force, Operation, Write};
+use crate::protocol::lock_set::Parts;
+use crate::protocol::log_codec;
+use crate::protocol::tags::Tags;
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+/// The client of a request, as the operations need it.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::machine) enum RequestSource {
+    /// A client whose retries are not recognized.
+    Anonymous,
+    Key(Ref<Request>),
+    Session(Ref<Session>, RequestSeq),
+}
+
+impl RequestSource {
+    /// The client's key, which stays in memory as long as its grant.
+    pub(in crate::machine) const fn request(self) -> Option<Ref<Request>> {
+        match self {
+            Self::Key(request) => Some(request),
+            Self::Anonymous | Self::Session(..) => None,
+        }
+    }
+
+    /// The session of the request, if any.
+    pub(in crate::machine) const fn session(self) -> Option<Ref<Session>> {
+        match self {
+            Self::Session(session, _) => Some(session),
+            Self::Anonymous | Self::Key(_) => None,
+        }
+    }
+}
+
+/// Remembered answers are forgotten at whole seconds, so that an idle cluster needs at most one
+/// entry per second for it.
+const FORGET_STEP: u64 = 1_000_000_000;
+
+/// A hash of what makes two requests different. The wait does not count, because a retry may wait
+/// for a shorter time. Neither does the holder's name, since a retry may come from another address.
+///
+/// Snapshots keep the hashes, so commands of the first release keep their forms. All others are hashed
+/// as the log has them.
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "the list of the first release is complete"
+)]
+fn content_hash(command: &Command, scratch: &mut Vec<u8>) -> u64 {
+    scratch.clear();
+    match &command.operation {
+        Operation::Acquire(acquire) => put_claim(scratch, acquire),
+        Operation::Release { key, fence, all } => {
+            let kind = if *all { 11 } else { 2 };
+            fixed(scratch, kind, &[fence.get()]);
+            scratch.extend_from_slice(key.as_bytes());
+        }
+        Operation::Transfer { key, fence, to } => {
+            fixed(scratch, 20, &[fence.get(), to.get()]);
+            scratch.extend_from_slice(key.as_bytes());
+        }
+        Operation::Renew { key, fence, ttl_ms } => {
+            fixed(scratch, 3, &[fence.get(), ttl_ms.unwrap_or(u64::MAX)]);
+            scratch.extend_from_slice(key.as_bytes());
+        }
+        Operation::Cancel { ticket } => fixed(scratch, 4, &[ticket.get()]),
+        Operation::Confirm { ticket } => fixed(scratch, 5, &[ticket.get()]),
+        Operation::OpenSession {
+            ttl_ms,
+            identifier,
+            threads,
+            grace_ms,
+        } => {
+            if let Some(grace_ms) = grace_ms {
+                fixed(scratch, 27, &[*grace_ms]);
+            }
+            fixed(scratch, if *threads { 26 } else { 6 }, &[*ttl_ms]);
+            scratch.extend_from_slice(identifier);
+        }
+        Operation::KeepAlive { session } => {
+            scratch.push(7);
+            scratch.extend_from_slice(&session.get().to_le_bytes());
+        }
+        Operation::CloseSession { session } => {
+            scratch.push(8);
+            scratch.extend_from_slice(&session.get().to_le_bytes());
+        }
+        Operation::Resize { key, capacity } => {
+            fixed(scratch, 9, &[u64::from(*capacity)]);
+            scratch.extend_from_slice(key.as_bytes());
+        }
+        Operation::Convert(convert) => {
+            let numbers = [convert.fence.get(), u64_of(convert.parts.count())];
+            fixed(scratch, 12, &numbers);
+            put_parts(scratch, &convert.parts);
+        }
+        Operation::Force(force) => put_force(scratch, force),
+        Operation::Kill(kill) => {
+            let cause = &kill.cause;
+            fixed(scratch, 16, &[u64_of(cause.by.len())]);
+            scratch.extend_from_slice(&kill.session.get().to_le_bytes());
+            scratch.extend_from_slice(cause.by.as_bytes());
+            scratch.extend_from_slice(cause.reason.as_bytes());
+        }
+        Operation::Write(write) => put_write(scratch, write),
+        Operation::Pass { key, fence } => {
+            fixed(scratch, 24, &[fence.map_or(0, Fence::get)]);
+            scratch.extend_from_slice(key.as_bytes());
+        }
+        // An earlier attempt of the same request may have lost the cause, below the third level.
+        Operation::ReportFailure { key, fence, .. } => {
+            let (key, fence) = (key.clone(), *fence);
+            put_as_logged(scratch, &Operation::FailAttempt { key, fence });
+        }
+        operation => put_as_logged(scratch, operation),
+    }
+    hash64_after(hash64(&command.principal), scratch)
+}
+
+fn put_as_logged(scratch: &mut Vec<u8>, operation: &Operation) {
+    let number = log_codec::encode_body(operation, scratch);
+    fixed(scratch, 0, &[number.into()]);
+}
+
+/// The value does not count, since servers of earlier versions drop it.
+fn put_claim(scratch: &mut Vec<u8>, acquire: &Acquire) {
+    let life = acquire.life.number();
+    if !acquire.tolerates.is_empty() {
+        let tags = acquire.tolerates.as_bytes();
+        fixed(scratch, 21, &[u64_of(tags.len())]);
+        scratch.extend_from_slice(tags);
+    }
+    if acquire.delay_ms > 0 {
+        fixed(scratch, 17, &[acquire.delay_ms]);
+    }
+    if acquire.priority > 0 {
+        fixed(scratch, 19, &[acquire.priority.into()]);
+    }
+    if acquire.any.is_some() {
+        // The available locks may have changed since, and the first one to try is random.
+        let modes = acquire.parts.iter().map(|part| 1 << part.mode.numbers().0);
+        let modes = modes.fold(0, |all: u64, mode: u64| all | mode);
+        return fixed(scratch, 22, &[life, modes]);
+    }
+    let kind = if acquire.reentrant { 10 } else { 1 };
+    fixed(scratch, kind, &[life, u64_of(acquire.parts.count())]);
+    put_parts(scratch, &acquire.parts);
+}
+
+fn put_force(scratch: &mut Vec<u8>, force: &Force) {
+    let (key, cause) = (force.key.as_bytes(), &force.cause);
+    let (key_len, by_len) = (u64_of(key.len()), u64_of(cause.by.len()));
+    if let Some(after_ms) = force.after_ms {
+        fixed(scratch, 18, &[after_ms]);
+    }
+    fixed(scratch, 15, &[force.fence.get(), key_len, by_len]);
+    let all = [key, cause.by.as_bytes(), cause.reason.as_bytes()];
+    all.iter()
+        .for_each(|bytes| scratch.extend_from_slice(bytes));
+}
+
+fn put_write(scratch: &mut Vec<u8>, write: &Write) {
+    let numbers = [
+        write.fence.map_or(0, Fence::get),
+        write.expect.map_or(u64::MAX, Version::get),
+    ];
+    fixed(scratch, 23, &numbers);
+    let texts = [
+        Some(write.key.as_bytes()),
+        write.value.as_deref(),
+        write.labels.as_ref().map(Tags::as_bytes),
+        write.taints.as_ref().map(Tags::as_bytes),
+    ];
+    for text in texts {
+        let len = text.map_or(u64::MAX, |text| u64_of(text.len()));
+        fixed(scratch, 0, &[len]);
+        scratch.extend_from_slice(text.unwrap_or_default());
+    }
+}
+
+/// Adds a kind and its numbers.
+fn fixed(scratch: &mut Vec<u8>, kind: u8, numbers: &[u64]) {
+    scratch.push(kind);
+    let bytes = numbers.iter().map(|number| number.to_le_bytes());
+    bytes.for_each(|bytes| scratch.extend_from_slice(&bytes));
+}
+
+fn put_parts(scratch: &mut Vec<u8>, parts: &Parts) {
+    for part in parts.iter() {
+        let (mode, n, capacity) = part.mode.numbers();
+        let key = part.key.as_bytes();
+        let numbers = [n.into(), capacity.into(), u64_of(key.len())];
+        fixed(scratch, mode, &numbers);
+        scratch.extend_from_slice(key);
+    }
+}
+
+impl Answer {
+    /// Whether the command is proposed again, so that its retry must find no answer.
+    const fn is_undecided(&self) -> bool {
+        matches!(self, Self::Refused(Refusal::Outdated))
+    }
+}
+
+impl Outcome {
+    fn of(answer: &Answer) -> Self {
+        if let Answer::Released {
+            fence,
+            already,
+            entered,
+        } = *answer
+        {
+            return Self::Released {
+                fence,
+                already,
+                entered,
+            };
+        }
+        assert!(
+            !matches!(
+                answer,
+                Answer::Granted(_)
+                    | Answer::Queued { .. }
+                    | Answer::Offered { .. }
+                    | Answer::Renewed { .. }
+                    | Answer::KeptAlive { .. }
+            ),
+            "what goes on changing is never answered from a copy"
+        );
+        Self::Said(Box::new(answer.clone()))
+    }
+
+    /// Whether a grant or ticket keeps this outcome in memory.
+    const fn is_bound(&self) -> bool {
+        matches!(self, Self::Granted { .. } | Self::Waits(_))
+    }
+}
+
+impl Machine {
+    /// Applies a command, unless it was applied before.
+    pub(in crate::machine) fn execute(
+        &mut self,
+        origin: Origin,
+        command: &Command,
+        events: &mut Vec<Event>,
+    ) -> Answer {
+        // The configuration does not depend on locks or sessions, and witnesses must reach the same
+        // result.
+        if let Operation::Configure(configure) = &command.operation {
+            return self.configure(origin, command, configure);
+        }
+        if !self.has_zone(command.zone) {
+            return Answer::Refused(Refusal::Quota {
+                what: Limited::Zones,
+            });
+        }
+        // Servers send confirmations themselves, and a repeated one finds the result of the first.
+        if matches!(command.operation, Operation::Confirm { .. }) {
+            let (answer, _) = self.operate(origin, command, RequestSource::Anonymous, events);
+            return answer;
+        }
+        if let Err(refusal) = self.make_way(command, events) {
+            return Answer::Refused(refusal);
+        }
+        match command.client {
+            Client::None if self.is_outdated(command) => Answer::Refused(Refusal::Outdated),
+            Client::None => {
+                let (answer, outcome) =
+                    self.operate(origin, command, RequestSource::Anonymous, events);
+                self.note_caller(outcome.as_ref(), (command, false), events);
+                answer
+            }
+            Client::Key(id) => self.execute_keyed(origin, command, id, events),
+            Client::Session {
+                id,
+                seq,
+                done_through,
+            } => self.execute_numbered(origin, command, (id, seq, done_through), events),
+        }
+    }
+
+    fn has_zone(&mut self, zone: ZoneId) -> bool {
+        if self.zones.contains_key(&zone) {
+            return true;
+        }
+        if self.zones.len() >= self.limits.zones {
+            return false;
+        }
+        let state = self.zones.entry(zone).or_default();
+        state.fence = self.fence_floor;
+        true
+    }
+
+    fn execute_keyed(
+        &mut self,
+        origin: Origin,
+        command: &Command,
+        id: RequestId,
+        events: &mut Vec<Event>,
+    ) -> Answer {
+        let hash = content_hash(command, &mut self.scratch);
+        let zone = command.zone;
+        if let Some(at) = self.requests.named(zone, &id) {
+            let request = self.requests.at(at);
+            if request.forget_at <= self.stamp {
+                self.requests.forget(at);
+            } else if request.hash != hash {
+                return Answer::Refused(Refusal::RequestIdReused);
+            } else if self.is_late_copy(&request.outcome, command) {
+                return Answer::Refused(Refusal::Outdated);
+            } else {
+                self.hear_of_grant(RequestSource::Key(at), command);
+                let outcome = self.requests.at(at).outcome.clone();
+                self.note_caller(Some(&outcome), (command, true), events);
+                return self.replay(&self.requests.at(at).outcome, command);
+            }
+        }
+        if self.is_outdated(command) {
+            return Answer::Refused(Refusal::Outdated);
+        }
+        if self.requests.answers_in(zone) >= self.limits.answers {
+            return Answer::Refused(Refusal::Quota {
+                what: Limited::Answers,
+            });
+        }
+        let at = self.requests.insert(zone, id, hash);
+        let (answer, outcome) = self.operate(origin, command, RequestSource::Key(at), events);
+        if answer.is_undecided() {
+            self.forget_later(at);
+            self.requests.forget(at);
+            return answer;
+        }
+        let outcome = outcome.unwrap_or_else(|| Outcome::of(&answer));
+        let bound = outcome.is_bound();
+        *self.requests.outcome_mut(at) = outcome.clone();
+        if !bound {
+            self.forget_later(at);
+        }
+        self.note_caller(Some(&outcome), (command, false), events);
+        answer
+    }
+
+    fn execute_numbered(
+        &mut self,
+        origin: Origin,
+        command: &Command,
+        (id, seq, done_through): (SessionId, RequestSeq, RequestSeq),
+        events: &mut Vec<Event>,
+    ) -> Answer {
+        let Some(at) = self.session_of(command.zone, id) else {
+            return Answer::Refused(self.why_gone(command.zone, id));
+        };
+        self.sessions.confirm(at, done_through);
+        let session = self.sessions.at(at);
+        if seq <= session.done_through {
+            return Answer::Refused(Refusal::Forgotten);
+        }
+        if seq.get() - session.done_through.get() > self.limits.session_window {
+            return Answer::Refused(Refusal::SessionBusy);
+        }
+        let hash = content_hash(command, &mut self.scratch);
+        let answers = &self.sessions.at(at).answers;
+        if let Ok(found) = answers.binary_search_by_key(&seq, |answer| answer.seq)
+            && let Some(known) = answers.get(found)
+        {
+            if known.hash != hash {
+                return Answer::Refused(Refusal::RequestIdReused);
+            }
+            if self.is_late_copy(&known.outcome, command) {
+                return Answer::Refused(Refusal::Outdated);
+            }
+            let (from, outcome) = (RequestSource::Session(at, seq), known.outcome.clone());
+            self.note_caller(Some(&outcome), (command, true), events);
+            self.hear_of_grant(from, command);
+            // The claim may have ended since.
+            let outcome = self.outcome_of(from).cloned().unwrap_or(outcome);
+            return self.replay(&outcome, command);
+        }
+        if self.is_outdated(command) {
+            return Answer::Refused(Refusal::Outdated);
+        }
+        let (answer, outcome) =
+            self.operate(origin, command, RequestSource::Session(at, seq), events);
+        // The session may have closed itself.
+        if self.session_of(command.zone, id) == Some(at) && !answer.is_undecided() {
+            let outcome = outcome.unwrap_or_else(|| Outcome::of(&answer));
+            let answers = self.sessions.answers_mut(at);
+            let place = answers.partition_point(|answer| answer.seq < seq);
+            let numbered = outcome.clone();
+            answers.insert(place, Numbered { seq, hash, outcome });
+            self.note_caller(Some(&numbered), (command, false), events);
+        }
+        answer
+    }
+
+    /// Whether the retry of a claim comes too late. It would keep the grant or the queue position,
+    /// although its server may have forgotten it, and would never report that its client is gone.
+    fn is_late_copy(&self, outcome: &Outcome, command: &Command) -> bool {
+        outcome.is_bound() && self.is_outdated(command)
+    }
+
+    /// Notes that the server of a request has a client of the waiting claim.
+    fn note_caller(
+        &mut self,
+        outcome: Option<&Outcome>,
+        (command, is_retry): (&Command, bool),
+        events: &mut Vec<Event>,
+    ) {
+        if let Some(Outcome::Waits(ticket)) = outcome {
+            self.hear_caller(*ticket, (command.command_id, is_retry), events);
+        }
+    }
+
+    /// The answer to a retry, which is the present state of the request.
+    fn replay(&self, outcome: &Outcome, command: &Command) -> Answer {
+        match outcome {
+            Outcome::Open => panic!("a request is decided before the next one"),
+            Outcome::Granted { fence } => {
+                let Some(at) = self.living_grant_under(command.zone, *fence) else {
+                    return Answer::Refused(Refusal::Over);
+                };
+                Answer::Granted(self.describe(at, self.parts_held(at), true))
+            }
+            Outcome::Waits(at) => {
+                let ticket = self.tickets.at(*at);
+                if !self.is_ticket_alive(ticket) {
+                    // The outcome itself follows as an event, when an entry has room for it.
+                    return Answer::Refused(if self.level < Level::IN_TIME {
+                        Refusal::Cancelled
+                    } else {
+                        self.why_over(ticket)
+                    });
+                }
+                if ticket.offered {
+                    return Answer::Offered { ticket: ticket.id };
+                }
+                self.queued(ticket)
+            }
+            Outcome::Released {
+                fence,
+                already,
+                entered,
+            } => Answer::Released {
+                fence: *fence,
+                already: *already,
+                entered: *entered,
+            },
+            Outcome::Said(answer) => (**answer).clone(),
+        }
+    }
+
+    /// Sets the answer for retries of a claim's request, because its ticket ended.
+    pub(in crate::machine) fn conclude(&mut self, requester: &Requester, outcome: Outcome) {
+        let from = match requester {
+            Requester::Anonymous => RequestSource::Anonymous,
+            Requester::Key(request) => RequestSource::Key(*request),
+            Requester::Session { session, seq, .. } => RequestSource::Session(*session, *seq),
+        };
+        if let Some(known) = self.outcome_of(from) {
+            *known = outcome;
+        }
+    }
+
+    /// The remembered outcome from which retries of a request are answered.
+    pub(in crate::machine) fn outcome_of(&mut self, from: RequestSource) -> Option<&mut Outcome> {
+        match from {
+            RequestSource::Anonymous => None,
+            RequestSource::Key(request) => Some(self.requests.outcome_mut(request)),
+            RequestSource::Session(session, seq) => {
+                let answers = self.sessions.answers_mut(session);
+                let found = answers.binary_search_by_key(&seq, |answer| answer.seq);
+                let answer = answers.get_mut(found.ok()?)?;
+                Some(&mut answer.outcome)
+            }
+        }
+    }
+
+    /// Starts the time after which a remembered answer is forgotten, because no grant or ticket
+    /// needs it any more.
+    pub(in crate::machine) fn forget_later(&mut self, at: Ref<Request>) {
+        let forget_at = self.stamp.plus(Duration::from_millis(DEDUPE_MS)).as_nanos();
+        let forget_at =
+            ClusterTime::from_nanos(forget_at.div_ceil(FORGET_STEP).saturating_mul(FORGET_STEP));
+        self.requests.keep_until(at, forget_at);
+    }
+}

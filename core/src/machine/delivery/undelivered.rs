@@ -1,0 +1,171 @@
+//! Static grants that no client knows of.
+//!
+//! A client may disappear at the moment when a lock is granted to it. If its request had no key,
+//! its server releases the lock. If it had a key, or belonged to a session, the client may ask
+//! again, and then gets the grant. But if it never does, no client could ever release the lock.
+//!
+//! So a static grant remembers the requests that were answered with it, and a server reports each
+//! answer that no client got. After the last such report the grant gets an end: with its session,
+//! or after a fixed time. A client that resumes the session finds the grant in its list. A request
+//! that asks for the grant again removes the end.
+
+use super::dedup::RequestSource;
+use crate::base::ids::ZoneId;
+use crate::base::level::Level;
+use crate::base::limits::{ANSWERED_MAX, POSITION_KEPT};
+use crate::base::time::ClusterTime;
+use crate::collections::ring::RingLinks;
+use crate::collections::table::Ref;
+use crate::machine::Machine;
+use crate::machine::lock::grant::millis;
+use crate::machine::store::records::{
+    Expiry, Grant, GrantState, Outcome, Requester, Session, Ticket, Told,
+};
+use crate::protocol::answer::{Answer, Refusal};
+use crate::protocol::command::{Command, CommandId, Life, Operation, Unheard};
+use alloc::boxed::Box;
+use alloc::vec;
+use alloc::vec::Vec;
+
+impl Ticket {
+    /// Whether it wants a grant without an end.
+    pub(in crate::machine) fn is_static(&self) -> bool {
+        self.options().is_some_and(|it| it.life == Life::Static)
+    }
+
+    /// The requests that are answered when the claim is granted, as its grant remembers them.
+    pub(in crate::machine) fn told(&self) -> Vec<CommandId> {
+        let counts = self.is_static() && !matches!(self.requester, Requester::Anonymous);
+        let callers = self.callers.iter().filter(|_| counts);
+        let servers = callers.flat_map(|callers| &callers.servers);
+        servers.map(|id| CommandId { seq: 0, ..*id }).collect()
+    }
+}
+
+impl Machine {
+    /// The request that is answered at once with a grant, as the grant remembers it.
+    pub(in crate::machine) fn told(
+        &self,
+        life: Life,
+        from: RequestSource,
+        command_id: CommandId,
+    ) -> Vec<CommandId> {
+        let counts = life == Life::Static && !matches!(from, RequestSource::Anonymous);
+        if counts && self.level >= Level::IN_TIME {
+            vec![command_id]
+        } else {
+            Vec::new()
+        }
+    }
+
+    /// A server reports that no client got the answer to a request. If none got any answer with
+    /// this grant, the grant gets an end.
+    pub(in crate::machine) fn unheard(
+        &mut self,
+        zone: ZoneId,
+        unheard: Unheard,
+        by: CommandId,
+    ) -> Result<Answer, Refusal> {
+        let (fence, seq) = (unheard.fence, unheard.request);
+        let request = CommandId { seq, ..by };
+        let found = self.living_grant_under(zone, fence);
+        let unknown = found.filter(|at| self.was_last(*at, request));
+        let at = unknown.ok_or(Refusal::NotHeld)?;
+        if let Some(session) = unheard.session.and_then(|id| self.session_of(zone, id)) {
+            self.end_with(at, session);
+        } else {
+            self.end_static_at(at, self.stamp.plus(POSITION_KEPT), Vec::new());
+        }
+        let end = self.end_of(self.grants.at(at));
+        Ok(Answer::Renewed {
+            fence,
+            ttl_ms: millis(end.unwrap_or(ClusterTime::MAX).since(self.stamp)),
+            revoked_ms: None,
+            renewal: None,
+            remaining_ms: None,
+        })
+    }
+
+    /// Takes it for granted that the clients got their static grants, because the servers that
+    /// answered them are gone, and others will have their numbers.
+    pub(in crate::machine) fn forget_answered_requests(&mut self) {
+        let answered = self
+            .grants
+            .iter()
+            .filter_map(|(at, grant)| match &grant.state {
+                GrantState::Told(told) if !told.requests.is_empty() => {
+                    Some((at, told.expiry.clone()))
+                }
+                GrantState::Told(_)
+                | GrantState::Held(_)
+                | GrantState::Revoked(_)
+                | GrantState::Lost { .. } => None,
+            });
+        for (at, expiry) in answered.collect::<Vec<_>>() {
+            self.grants
+                .change(at, |grant| grant.state = GrantState::Held(expiry));
+        }
+    }
+
+    /// Forgets a request that was answered with a static grant. Returns whether it was the last.
+    fn was_last(&mut self, at: Ref<Grant>, request: CommandId) -> bool {
+        self.grants.change(at, |grant| {
+            let GrantState::Told(told) = &mut grant.state else {
+                return false;
+            };
+            let known = told.requests.binary_search(&request);
+            known.is_ok_and(|nth| {
+                told.requests.remove(nth);
+                told.requests.is_empty()
+            })
+        })
+    }
+
+    /// A client repeats a claim that was granted. It may know of the grant from now on, so a static
+    /// grant has no end.
+    pub(in crate::machine) fn hear_of_grant(&mut self, from: RequestSource, command: &Command) {
+        let asks_for_static =
+            matches!(&command.operation, Operation::Acquire(claim) if claim.life == Life::Static);
+        let Some(Outcome::Granted { fence }) = self.outcome_of(from).filter(|_| asks_for_static)
+        else {
+            return;
+        };
+        let fence = *fence;
+        let Some(at) = self.living_grant_under(command.zone, fence) else {
+            return;
+        };
+        let mut requests = match &self.grants.at(at).state {
+            GrantState::Told(told) => told.requests.clone(),
+            GrantState::Held(Expiry::Session { .. }) => {
+                self.grants.disown(at, &mut self.sessions);
+                Vec::new()
+            }
+            GrantState::Held(Expiry::Lease(_) | Expiry::Static { .. })
+            | GrantState::Revoked(_)
+            | GrantState::Lost { .. } => return,
+        };
+        let index = requests.partition_point(|known| *known < command.command_id);
+        requests.insert(index, command.command_id);
+        self.end_static_at(at, ClusterTime::MAX, requests);
+    }
+
+    /// Sets the end of a static grant, and the requests that were answered with it. If there are
+    /// very many, its client surely knows of it.
+    fn end_static_at(&mut self, at: Ref<Grant>, until: ClusterTime, requests: Vec<CommandId>) {
+        let expiry = Expiry::Static { until };
+        let state = if requests.len() > ANSWERED_MAX {
+            GrantState::Held(expiry)
+        } else {
+            GrantState::Told(Box::new(Told { expiry, requests }))
+        };
+        self.grants.change(at, |grant| grant.state = state);
+    }
+
+    /// Makes a static grant end with its session.
+    fn end_with(&mut self, at: Ref<Grant>, session: Ref<Session>) {
+        let beside = RingLinks::alone(at);
+        let state = GrantState::Held(Expiry::Session { session, beside });
+        self.grants.change(at, |grant| grant.state = state);
+        self.grants.join_session(at, &mut self.sessions);
+    }
+}

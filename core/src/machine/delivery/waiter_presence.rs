@@ -1,0 +1,516 @@
+//! Knows which servers have the clients of a waiting claim. This covers claims without a session,
+//! and claims for static locks.
+//!
+//! The log records which start of which server took each request. So it alone decides that a
+//! waiting claim has no client any more: its servers reported it, restarted, or left the cluster.
+//! Such a claim is *passed over*. It stands behind all others, and returns to its old position when
+//! a client of it is there again. So a free lock is never kept for an absent client, and a client
+//! that comes back soon loses nothing.
+//!
+//! A server that does not answer an offer in time may hang, or be cut off together with clients
+//! that still wait. Its claims are passed over too, and stay for the whole time that they were to
+//! wait.
+
+use crate::base::ids::{NodeId, TicketId, ZoneId};
+use crate::base::level::Level;
+use crate::base::limits::{ANSWER_MS, DEADLOCK_VISITS_MAX, MEMBERS_MAX, OFFER_MS, POSITION_KEPT};
+use crate::base::time::ClusterTime;
+use crate::collections::table::Ref;
+use crate::machine::Machine;
+use crate::machine::lock::deadlock::NewClaim;
+use crate::machine::lock::grant::Wanted;
+use crate::machine::store::records::{Requester, Ticket, TicketAction};
+use crate::protocol::answer::{Answer, Event, Refusal};
+use crate::protocol::command::CommandId;
+use crate::protocol::lock_set::Part;
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+/// The most servers that may have clients of one claim. It is more than a cluster has members,
+/// since some may leave meanwhile.
+pub(in crate::machine) const SERVERS_MAX: usize = 2 * MEMBERS_MAX;
+
+/// The clients of a waiting claim that has no session or wants a static lock.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(in crate::machine) struct Callers {
+    /// The last request for the claim that each server with a client took, ordered by server
+    /// number.
+    pub(in crate::machine) servers: Vec<CommandId>,
+    /// When the wait ends, as its client requested. The ticket's own deadline is earlier while the
+    /// claim is offered its locks or has no client.
+    pub(in crate::machine) until: ClusterTime,
+    pub(in crate::machine) state: Presence,
+    /// Whether a client was told that the claim waits and to ask again at any time. The claim then
+    /// needs no connected client.
+    pub(in crate::machine) returns: bool,
+    /// The other locks of a claim for any of several, ordered by key. The claim left their queues
+    /// when one lock was offered to it.
+    pub(in crate::machine) others: Vec<Part>,
+}
+
+/// Whether a waiting claim is served at its turn.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(in crate::machine) enum Presence {
+    /// The claim is served at its turn.
+    Here,
+    /// The claim's server did not answer in time. Others go first until it does.
+    Silent,
+    /// No server has a client of the claim. Others go first, and it ends after [`POSITION_KEPT`].
+    Left,
+}
+
+impl Presence {
+    pub(in crate::machine) const ALL: [Self; 3] = [Self::Here, Self::Silent, Self::Left];
+
+    /// The number in snapshots.
+    pub(in crate::machine) const fn number(self) -> u8 {
+        match self {
+            Self::Here => 0,
+            Self::Silent => 1,
+            Self::Left => 2,
+        }
+    }
+}
+
+impl Callers {
+    /// Whether a client may still wait, as far as the log knows.
+    const fn may_be_there(&self) -> bool {
+        self.returns || !self.servers.is_empty()
+    }
+
+    fn index(&self, node: NodeId) -> Result<usize, usize> {
+        self.servers
+            .binary_search_by_key(&node, |command_id| command_id.node)
+    }
+
+    /// Notes a request for the claim that a server took. An older one that arrives late changes
+    /// nothing.
+    fn hear(&mut self, command_id: CommandId) {
+        match self.index(command_id.node) {
+            Ok(at) => {
+                if let Some(known) = self.servers.get_mut(at) {
+                    *known = command_id.max(*known);
+                }
+            }
+            Err(at) if self.servers.len() < SERVERS_MAX => self.servers.insert(at, command_id),
+            Err(_) => {}
+        }
+    }
+}
+
+impl Ticket {
+    /// When an offer ends that is made now. It ends soon if a server has a client, and later if a
+    /// client has to come back. A conversion gets no other offer, so this one lasts longer while it
+    /// may have a client.
+    pub(in crate::machine) fn offer_ends(&self, now: ClusterTime) -> ClusterTime {
+        let callers = self.callers.as_ref();
+        if self.converts().is_some() && callers.is_some_and(|callers| callers.may_be_there()) {
+            return self.deadline.min(now.plus(POSITION_KEPT));
+        }
+        let is_asked = self.converts().is_none() && callers.is_some_and(|callers| !callers.returns);
+        let ms = if is_asked { ANSWER_MS } else { OFFER_MS };
+        now.plus(Duration::from_millis(ms))
+    }
+
+    fn come_last(&mut self, now: ClusterTime) {
+        self.since = now;
+        if let TicketAction::Take(options) = &mut self.action {
+            options.priority = 0;
+        }
+    }
+
+    pub(in crate::machine) fn be_offered(&mut self, until: ClusterTime) {
+        (self.offered, self.deadline) = (true, until);
+        if let Some(callers) = &mut self.callers {
+            callers.state = Presence::Here;
+        }
+    }
+
+    /// Whether the claim ends, or others go before it, once no server has a client of it.
+    fn needs_caller(&self) -> bool {
+        let stays = match self.requester {
+            Requester::Anonymous => false,
+            Requester::Key(_) => self.converts().is_some(),
+            Requester::Session { .. } => !self.is_passed_over(),
+        };
+        let state = self.callers.as_ref().map(|callers| callers.state);
+        !stays && matches!(state, Some(Presence::Here | Presence::Silent))
+    }
+
+    /// Whether this server has a client of the claim, as far as the log knows.
+    pub(in crate::machine) fn has_caller_at(&self, node: NodeId) -> bool {
+        let callers = self.callers.as_ref();
+        callers.is_none_or(|callers| callers.index(node).is_ok())
+    }
+
+    /// Whether others go before this claim until a client of it is there again.
+    pub(in crate::machine) fn is_passed_over(&self) -> bool {
+        let callers = self.callers.as_ref();
+        callers.is_some_and(|callers| callers.state != Presence::Here)
+    }
+}
+
+impl Machine {
+    /// Notes that a server has a client of this claim, because it took a request for it. The claim
+    /// returns to its position.
+    pub(in crate::machine) fn hear_caller(
+        &mut self,
+        at: Ref<Ticket>,
+        (command_id, is_retry): (CommandId, bool),
+        events: &mut Vec<Event>,
+    ) {
+        let ticket = self.tickets.at(at);
+        let counts = ticket.session().is_none() || ticket.is_static();
+        if self.level < Level::IN_TIME || !self.still_waits(at, events) || !counts {
+            return;
+        }
+        let until = self.tickets.at(at).deadline;
+        let callers = self.tickets.callers_mut(at).get_or_insert_with(|| {
+            Box::new(Callers {
+                servers: Vec::new(),
+                until,
+                state: Presence::Here,
+                // A claim from before the log recorded clients may have some that the log does not
+                // know.
+                returns: is_retry,
+                others: Vec::new(),
+            })
+        });
+        callers.hear(command_id);
+        if callers.state != Presence::Here {
+            self.come_back(at, command_id.node, events);
+        }
+    }
+
+    /// Notes that a server confirms its client of a claim. Returns the claim if it still waits.
+    pub(in crate::machine) fn hear_again(
+        &mut self,
+        (zone, id): (ZoneId, TicketId),
+        command_id: CommandId,
+        events: &mut Vec<Event>,
+    ) -> Option<Ref<Ticket>> {
+        let at = self.tickets.named(zone, &id)?;
+        if !self.still_waits(at, events) {
+            return None;
+        }
+        // A message of a server that has since reported that it has no client arrives late and
+        // changes nothing.
+        let callers = self.tickets.at(at).callers.as_ref();
+        let is_away = callers.is_some_and(|callers| callers.state != Presence::Here);
+        if is_away && callers.is_some_and(|callers| callers.index(command_id.node).is_ok()) {
+            self.come_back(at, command_id.node, events);
+        }
+        let found = self.tickets.named(zone, &id); // it may have ended
+        found.filter(|at| self.is_ticket_alive(self.tickets.at(*at)))
+    }
+
+    /// Whether a claim still waits. If its offer has just ended, or its server has left the cluster,
+    /// it is first passed over. A worker's wait is first ended or extended, so that no wait is extended
+    /// after an answer has told of its end.
+    pub(in crate::machine) fn still_waits(
+        &mut self,
+        at: Ref<Ticket>,
+        events: &mut Vec<Event>,
+    ) -> bool {
+        self.recheck_early(at);
+        let ticket = self.tickets.at(at);
+        if self.is_ticket_alive(ticket) {
+            return true;
+        }
+        if !self.outlives_deadline(ticket) && !self.may_extend_wait(ticket) {
+            return false;
+        }
+        let (zone, id) = (ticket.zone, ticket.id);
+        self.fail(at, events);
+        self.budget.allow_one();
+        self.wake(false, events);
+        self.tickets.named(zone, &id) == Some(at)
+    }
+
+    /// Returns a claim that was passed over to its position, because this server has a client of it.
+    fn come_back(&mut self, at: Ref<Ticket>, by: NodeId, events: &mut Vec<Event>) {
+        if let Some(seen) = self.command_ids.get_mut(&by) {
+            seen.silent = false; // set if an offer expired earlier in this entry
+        }
+        self.stand_again(at, events);
+        self.budget.allow_one();
+        self.wake(false, events);
+    }
+
+    /// Returns a claim that was offered its locks or passed over to its position. If that would
+    /// make a session wait for itself, the claim goes behind all others, and is refused if that does
+    /// not help. The caller must then call [`Self::wake`].
+    fn stand_again(&mut self, at: Ref<Ticket>, events: &mut Vec<Event>) {
+        self.wait_for_others(at);
+        if self.tickets.at(at).offered {
+            self.move_to(at, Presence::Silent); // at the front, the search would find the claim itself
+        }
+        if self.deadlock_on_return(at).is_some() {
+            // Also behind claims with the same time.
+            let last = self.stamp.plus(Duration::from_nanos(1));
+            self.rejoin_queue(at, |ticket| ticket.come_last(last));
+            if let Some(deadlock) = self.deadlock_on_return(at) {
+                return self.end_ticket(at, deadlock, events);
+            }
+        }
+        self.move_to(at, Presence::Here);
+    }
+
+    /// The deadlock that a passed-over claim would close at its own position.
+    fn deadlock_on_return(&mut self, at: Ref<Ticket>) -> Option<Refusal> {
+        let ticket = self.tickets.at(at);
+        let wanted: Vec<Wanted> = self.wanted_by(ticket).collect();
+        let new_claim = NewClaim {
+            queue_key: ticket.own_queue_key(),
+            session: ticket.session(),
+            name: self.waiter_name(ticket),
+            wanted: &wanted,
+            reentrant: false,
+            converts: None,
+        };
+        // The claim gets the longest search. If that ends early, the claim keeps its position:
+        // otherwise a long queue would lose its order when a server restarts.
+        let mut visits = DEADLOCK_VISITS_MAX;
+        let refusal = self.refuse_deadlock(new_claim, &mut visits).err();
+        let refusal =
+            refusal.filter(|it| matches!(it, Refusal::Deadlock { .. }) && !ticket.has_choice());
+        self.spend_visits(visits);
+        refusal
+    }
+
+    /// Handles the report that a server has no client of this claim any more. It covers requests up
+    /// to the number of `last`.
+    pub(in crate::machine) fn caller_left(
+        &mut self,
+        (zone, id): (ZoneId, TicketId),
+        last: CommandId,
+        returns: bool,
+        events: &mut Vec<Event>,
+    ) -> Result<Answer, Refusal> {
+        let found = self.tickets.named(zone, &id);
+        let known = found.filter(|at| {
+            let ticket = self.tickets.at(*at);
+            ticket.session().is_none() || ticket.callers.is_some()
+        });
+        let waiting = known.filter(|at| self.still_waits(*at, events));
+        let at = waiting.ok_or(Refusal::NoSuchTicket)?;
+        if let Some(callers) = self.tickets.callers_mut(at) {
+            callers.returns |= returns;
+            callers
+                .servers
+                .retain(|command_id| command_id.node != last.node || *command_id > last);
+        }
+        self.budget.allow_one();
+        let ticket = self.tickets.at(at);
+        // Before the log recorded clients, a claim without a key had a single client.
+        let was_only = ticket.callers.is_none() && matches!(ticket.requester, Requester::Anonymous);
+        if returns && ticket.is_passed_over() {
+            self.come_back(at, last.node, events); // an earlier report had passed it over
+        } else if was_only || !self.has_callers(at) {
+            self.abandon(at, events);
+            self.wake(false, events);
+        }
+        // Its wait may have ended during an offer.
+        let found = self.tickets.named(zone, &id);
+        if let Some(at) = found.filter(|at| !self.is_ticket_alive(self.tickets.at(*at))) {
+            self.fail(at, events);
+            self.wake(false, events);
+        }
+        // The claim may have been served, or have ended.
+        Ok(match self.tickets.get(zone, &id) {
+            Some(ticket) => Answer::Queued {
+                ticket: id,
+                position: self.stands(ticket),
+            },
+            None => Answer::Cancelled { ticket: id },
+        })
+    }
+
+    /// Whether the log records the clients of this waiting claim.
+    pub(crate) fn knows_callers(&self, zone: ZoneId, id: TicketId) -> bool {
+        let ticket = self.tickets.get(zone, &id);
+        ticket.is_some_and(|ticket| ticket.callers.is_some())
+    }
+
+    /// Whether this claim waits, and has no client at this server as far as the log knows.
+    pub(crate) fn lacks_caller_at(&self, zone: ZoneId, id: TicketId, node: NodeId) -> bool {
+        let ticket = self.tickets.get(zone, &id);
+        ticket.is_some_and(|ticket| !ticket.has_caller_at(node))
+    }
+
+    /// The claims that have a client at this server, each with the last request for it that the
+    /// server took. Walks all waiting claims.
+    pub(crate) fn callers_at(&self, node: NodeId) -> Vec<(ZoneId, TicketId, CommandId)> {
+        let mut all = Vec::new();
+        for (_, ticket) in self.tickets.iter() {
+            let callers = ticket.callers.iter();
+            let mut servers = callers.flat_map(|callers| &callers.servers);
+            let command_id = servers.find(|command_id| command_id.node == node);
+            all.extend(command_id.map(|command_id| (ticket.zone, ticket.id, *command_id)));
+        }
+        all
+    }
+
+    /// Whether a client may still wait for this claim, as far as the log knows. Removes servers
+    /// that have none for certain: they restarted, left the cluster, or take no clients.
+    pub(in crate::machine) fn has_callers(&mut self, at: Ref<Ticket>) -> bool {
+        let (command_ids, shared) = (&self.command_ids, &self.shared);
+        let is_over = |command_id: &CommandId| {
+            let newer = command_ids
+                .get(&command_id.node)
+                .is_some_and(|seen| seen.boot > command_id.boot);
+            newer || !shared.takes_clients(command_id.node)
+        };
+        let Some(callers) = self.tickets.callers_mut(at) else {
+            return true; // from before the log recorded clients
+        };
+        callers.servers.retain(|command_id| !is_over(command_id));
+        callers.may_be_there()
+    }
+
+    /// Handles claims of servers that may have left the cluster. The deadline of a claim without a
+    /// client passes at once. So the next entries end it or pass it over, in pieces.
+    pub(in crate::machine) fn leave_removed(&mut self, claims: &[Ref<Ticket>], now: ClusterTime) {
+        for &at in claims {
+            let ticket = self.tickets.at(at);
+            if !ticket.offered && ticket.needs_caller() && !self.has_callers(at) {
+                self.tickets
+                    .change(at, |ticket| ticket.deadline = ticket.deadline.min(now));
+            }
+        }
+    }
+
+    /// Whether one of the servers with a client of the claim answered the last time that it was
+    /// asked.
+    fn is_attended(&self, at: Ref<Ticket>) -> bool {
+        let Some(callers) = &self.tickets.at(at).callers else {
+            return true;
+        };
+        let answers = |command_id: &CommandId| {
+            self.command_ids
+                .get(&command_id.node)
+                .is_none_or(|seen| !seen.silent)
+        };
+        callers.returns || callers.servers.iter().any(answers)
+    }
+
+    /// Whether a claim whose turn has come is granted without an offer. What lives with a session
+    /// ends with it, so it does not matter whether the client is there. A static lock outlives the
+    /// session. If its client is gone, it is granted for as long as the session lives.
+    pub(in crate::machine) fn needs_no_offer(&mut self, at: Ref<Ticket>) -> bool {
+        let ticket = self.tickets.at(at);
+        let (in_session, is_static) = (ticket.session().is_some(), ticket.callers.is_some());
+        in_session && !(is_static && self.has_callers(at))
+    }
+
+    /// Handles a claim without clients. One that a retry can find again keeps its position for a
+    /// while, and one of a session for as long as that lives. A conversion continues, because its
+    /// holder has a lock already. The caller must then call [`Self::wake`].
+    fn abandon(&mut self, at: Ref<Ticket>, events: &mut Vec<Event>) {
+        let ticket = self.tickets.at(at);
+        match &ticket.requester {
+            Requester::Anonymous => self.end_ticket(at, Refusal::Cancelled, events),
+            Requester::Key(_) if ticket.converts().is_none() => {
+                self.pass_over(at, Presence::Left, events);
+            }
+            Requester::Key(_) if ticket.offered => {
+                let soon = self.stamp.plus(Duration::from_millis(OFFER_MS));
+                self.rejoin_queue(at, |ticket| ticket.deadline = ticket.deadline.min(soon));
+            }
+            Requester::Session { .. } if ticket.offered || ticket.is_passed_over() => {
+                self.stand_again(at, events);
+            }
+            Requester::Key(_) | Requester::Session { .. } => {}
+        }
+    }
+
+    /// Whether a claim whose turn has come can be offered its locks. If not, it is passed over. The
+    /// caller must then call [`Self::wake`].
+    pub(in crate::machine) fn is_there(
+        &mut self,
+        at: Ref<Ticket>,
+        events: &mut Vec<Event>,
+    ) -> bool {
+        let has_callers = self.has_callers(at);
+        if self.tickets.at(at).converts().is_some() {
+            return true; // others may wait for what its holder has, so it goes before all of them
+        }
+        if !has_callers {
+            self.abandon(at, events);
+            return false;
+        }
+        if self.is_attended(at) {
+            return true;
+        }
+        self.pass_over(at, Presence::Silent, events);
+        false
+    }
+
+    /// Whether an expired ticket would still wait if its client were there.
+    pub(in crate::machine) fn ends_early(&self, ticket: &Ticket) -> bool {
+        let callers = ticket.callers.as_ref();
+        callers.map_or(ticket.offered, |callers| callers.until > self.stamp)
+    }
+
+    /// Whether a claim whose deadline has passed continues to wait, because that was only the end of
+    /// an offer, or the time to check whether it still has a client.
+    pub(in crate::machine) fn outlives_deadline(&self, ticket: &Ticket) -> bool {
+        let callers = ticket.callers.as_ref();
+        let waits =
+            |callers: &Callers| callers.state != Presence::Left && callers.until > self.stamp;
+        let session = ticket.session();
+        callers.is_some_and(|callers| waits(callers))
+            && session.is_none_or(|session| self.is_session_alive(session))
+            && ticket.converts().is_none()
+    }
+
+    /// If the ticket's offer has expired, notes that its servers did not answer in time. None of
+    /// their claims gets an offer until they send something.
+    pub(in crate::machine) fn note_silence(&mut self, at: Ref<Ticket>) {
+        let ticket = self.tickets.at(at);
+        let is_late =
+            ticket.offered && ticket.converts().is_none() && ticket.deadline <= self.stamp;
+        let callers = ticket.callers.iter().filter(|_| is_late);
+        for command_id in callers.flat_map(|callers| &callers.servers) {
+            let seen = self.command_ids.get_mut(&command_id.node);
+            if let Some(seen) = seen.filter(|seen| seen.boot == command_id.boot) {
+                seen.silent = true;
+            }
+        }
+    }
+
+    /// Handles a claim whose client did not answer an offer in time, or may be gone.
+    pub(in crate::machine) fn lack_caller(&mut self, at: Ref<Ticket>, events: &mut Vec<Event>) {
+        if self.has_callers(at) {
+            self.pass_over(at, Presence::Silent, events);
+        } else {
+            self.abandon(at, events);
+        }
+    }
+
+    fn pass_over(&mut self, at: Ref<Ticket>, state: Presence, events: &mut Vec<Event>) {
+        self.move_to(at, state);
+        let ticket = self.tickets.at(at).id;
+        events.push(Event::PassedOver { ticket });
+    }
+
+    /// Moves a claim to the position that it has in this state, and marks its locks for
+    /// [`Self::wake`].
+    fn move_to(&mut self, at: Ref<Ticket>, state: Presence) {
+        let (now, was_offered) = (self.stamp, self.tickets.at(at).offered);
+        self.rejoin_queue(at, |ticket| {
+            ticket.offered = false;
+            if let Some(callers) = &mut ticket.callers {
+                callers.state = state;
+                ticket.deadline = match state {
+                    Presence::Here | Presence::Silent => callers.until,
+                    Presence::Left => callers.until.min(now.plus(POSITION_KEPT)),
+                };
+            }
+        });
+        if was_offered {
+            self.wait_for_own_pairs(at);
+        }
+    }
+}

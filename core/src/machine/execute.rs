@@ -1,0 +1,534 @@
+//! The effect of each command once it is known to be new, and its dry run.
+
+use super::delivery::dedup::RequestSource;
+use super::lock::grant::{GrantTerms, Wanted};
+use super::lock::plan::{ClaimToDecide, Judged};
+use super::store::queue_key::QueueKey;
+use super::store::records::{Grant, GrantOptions, Lock, Outcome, Session, Ticket, TicketAction};
+use super::view::history::What;
+use super::work_queue::{FailureReport, Push};
+use super::{Machine, Origin};
+use crate::base::ids::{Fence, TicketId, ZoneId};
+use crate::collections::table::Ref;
+use crate::protocol::answer::{Answer, Event, Refusal, Table as Limited};
+use crate::protocol::command::{Acquire, Client, Command, CommandId, Kill, Life, Mode, Operation};
+use crate::protocol::key::Key;
+use crate::protocol::lock_set::{Part, Parts, PerLock};
+use alloc::boxed::Box;
+use alloc::vec;
+use alloc::vec::Vec;
+use dry_run::DryRun;
+
+pub(super) mod configure;
+pub(super) mod cost;
+pub(super) mod dry_run;
+pub(super) mod indirect_claims;
+pub(super) mod level_upgrade;
+
+impl Machine {
+    /// Applies a command. The outcome is what retries are answered from, if that is more than the
+    /// answer itself.
+    pub(super) fn operate(
+        &mut self,
+        origin: Origin,
+        command: &Command,
+        from: RequestSource,
+        events: &mut Vec<Event>,
+    ) -> (Answer, Option<Outcome>) {
+        let zone = command.zone;
+        let refused = |refusal| (Answer::Refused(refusal), None);
+        let answer = match &command.operation {
+            Operation::Acquire(acquire) => {
+                let open = self.choice_of((zone, &command.principal), acquire);
+                let done = open.and_then(|open| self.acquire(origin, command, &open, from, events));
+                return done.unwrap_or_else(refused);
+            }
+            Operation::Convert(convert) => {
+                let done = self.convert((origin, zone), convert, from, events);
+                return done.unwrap_or_else(refused);
+            }
+            Operation::Release { key, fence, all } => {
+                self.release((zone, key, *fence), *all, from, events)
+            }
+            Operation::Transfer { key, fence, to } => {
+                self.transfer((zone, key, *fence), *to, events)
+            }
+            Operation::Cancel { ticket } => self.cancel(zone, *ticket, from, events),
+            Operation::Confirm { ticket } => {
+                self.confirm((zone, *ticket), command.command_id, events)
+            }
+            Operation::CallerLeft {
+                ticket,
+                last,
+                returns,
+            } => {
+                let mut id = command.command_id;
+                id.seq = *last;
+                self.caller_left((zone, *ticket), id, *returns, events)
+            }
+            Operation::Unheard(unheard) => self.unheard(zone, *unheard, command.command_id),
+            Operation::OpenSession {
+                ttl_ms,
+                identifier,
+                threads,
+                grace_ms,
+            } => {
+                let lives = (*threads, *grace_ms);
+                self.open_session((origin, command), *ttl_ms, identifier, lives, events)
+            }
+            Operation::Detach { session } => self.detach(zone, *session, command.command_id),
+            Operation::CloseSession { session } => self.close_session(zone, *session, events),
+            Operation::Resize { key, capacity } => self.resize(zone, key, *capacity, events),
+            Operation::Force(force) => self.force(command, force, events),
+            Operation::Kill(kill) => self.kill(command, kill, events),
+            Operation::Write(write) => self.write(origin, command, write, events),
+            Operation::Pass { key, fence } => self.pass_gate(zone, key, *fence),
+            Operation::SetLimit { name, group, max } => {
+                self.set_limit(zone, (name, group, *max), events)
+            }
+            Operation::RemoveLimit { name } => self.remove_limit(zone, name, events),
+            push @ Operation::Push { .. } => self.push((origin, zone), Push::of(push), events),
+            Operation::Complete { key, fence } => self.report((zone, key, *fence), None, events),
+            Operation::FailAttempt { key, fence } | Operation::ReportFailure { key, fence, .. } => {
+                let failure = FailureReport::of(&command.operation);
+                self.report((zone, key, *fence), Some(failure), events)
+            }
+            Operation::RetryItem { queue, item } => {
+                self.retry_item((origin, zone), (queue, *item), events)
+            }
+            Operation::DropItem { queue, item } => self.drop_item(zone, (queue, *item), events),
+            Operation::DropFailedItem { queue, item } => {
+                self.drop_failed_item(zone, (queue, *item), events)
+            }
+            Operation::Renew { .. } | Operation::KeepAlive { .. } => panic!("renewals go first"),
+            Operation::Configure(_) => panic!("a change of the configuration asks for no lock"),
+        };
+        answer.map_or_else(refused, |answer| (answer, None))
+    }
+
+    /// What would become of a command. Each arm calls the function by which [`Self::operate`] decides.
+    pub(super) fn foresee(&self, command: &Command) -> Result<DryRun, Refusal> {
+        let zone = command.zone;
+        let session = self.session_that_asks(command)?;
+        let origin = Origin::after(self.applied);
+        let ends = match &command.operation {
+            Operation::Acquire(acquire) => {
+                let acquire = self.choice_of((zone, &command.principal), acquire)?;
+                self.check_room_for_value(zone, &acquire.parts)?;
+                return self.foresee_claim(command, &acquire, session);
+            }
+            Operation::Convert(convert) => return self.foresee_conversion(zone, convert, session),
+            Operation::Release { key, fence, all } => {
+                let is_known = command.client != Client::None;
+                match self.plan_release((zone, key, *fence), *all, is_known)? {
+                    Released::Grant(at) => vec![at],
+                    Released::Entry(_) | Released::Already(_) => vec![],
+                }
+            }
+            Operation::Transfer { key, fence, to } => {
+                vec![self.transfer_target((zone, key, *fence), *to)?.0]
+            }
+            Operation::Force(force) => vec![self.plan_force(zone, force)?.0],
+            Operation::Kill(Kill { session, .. }) => {
+                let found = self.session_of(zone, *session);
+                self.ended_with(found.ok_or(Refusal::NoSuchSession)?)
+            }
+            Operation::CloseSession { session } => {
+                self.ended_with(self.living_session(zone, *session)?)
+            }
+            Operation::KeepAlive { session } => none(self.living_session(zone, *session)?),
+            Operation::Renew { key, fence, .. } => none(self.plan_renewal(zone, key, *fence)?),
+            Operation::Cancel { ticket } => none(self.ticket_to_cancel(zone, *ticket, session)?),
+            Operation::OpenSession { identifier, .. } => {
+                none(self.plan_session(command, identifier)?)
+            }
+            Operation::Resize { key, .. } => none(self.lock_with_permits(zone, key)?),
+            Operation::Write(write) => none(self.plan_write(origin, zone, write)?),
+            Operation::Pass { key, fence } => none(self.plan_pass(zone, key, *fence)?),
+            Operation::SetLimit { name, group, max } => {
+                none(self.plan_limit(zone, (name, group, *max))?)
+            }
+            Operation::RemoveLimit { name } => none(self.limit_named(zone, name)?),
+            push @ Operation::Push { .. } => none(self.plan_push((origin, zone), Push::of(push))?),
+            Operation::Complete { key, fence }
+            | Operation::FailAttempt { key, fence }
+            | Operation::ReportFailure { key, fence, .. } => {
+                vec![self.plan_report((zone, key, *fence))?.0]
+            }
+            Operation::RetryItem { queue, item } | Operation::DropItem { queue, item } => {
+                none(self.idle_item(zone, queue, *item)?)
+            }
+            Operation::DropFailedItem { queue, item } => {
+                none(self.failed_item(zone, queue, *item)?)
+            }
+            Operation::Configure(change) => none(self.plan_change(origin, command, change)?),
+            Operation::Confirm { .. }
+            | Operation::Detach { .. }
+            | Operation::CallerLeft { .. }
+            | Operation::Unheard { .. } => {
+                let what = "only servers send this command, so it can't be explained";
+                return Err(Refusal::Invalid { what });
+            }
+        };
+        let blocker = |at| self.as_blocker(at, &self.parts_held(at));
+        let ends = ends.into_iter().map(blocker).collect();
+        Ok(DryRun::Do { ends })
+    }
+
+    fn acquire(
+        &mut self,
+        origin: Origin,
+        command: &Command,
+        acquire: &Acquire,
+        from: RequestSource,
+        events: &mut Vec<Event>,
+    ) -> Result<(Answer, Option<Outcome>), Refusal> {
+        self.check_room_for_value(command.zone, &acquire.parts)?;
+        if acquire.parts.indirect().is_some() {
+            return self.acquire_indirect((origin, command, acquire), from);
+        }
+        let (zone, session) = (command.zone, from.session());
+        let found = self.look(zone, &acquire.parts, events);
+        let delay_ms = u16::try_from(acquire.delay_ms).unwrap_or(u16::MAX);
+        if let Some(entered) = self.plan_reentry(session, &found, acquire) {
+            let grant = entered?;
+            self.enter(grant, delay_ms);
+            return Ok(self.granted(grant, self.parts_held(grant)));
+        }
+        let queue_key = QueueKey::of_claim(self.stamp, acquire.priority, origin.ticket());
+        let holder = self.holder_to_keep(command, acquire, session);
+        let claim = ClaimToDecide {
+            zone,
+            acquire,
+            found: &found,
+            queue_key,
+            session,
+            name: self.name(&holder, session),
+            user: &command.principal,
+        };
+        let mut visits = self.limits.deadlock_visits;
+        let judged = self.plan(&claim, &mut visits);
+        self.spend_visits(visits);
+        let judged = judged?;
+        if let Judged::One(parts) = judged {
+            return self.acquire(origin, command, &acquire.of_one(parts), from, events);
+        }
+        let options = self.options_of(command, acquire, holder);
+        let wanted = found.into_iter().zip(acquire.parts.iter());
+        let wanted = wanted.map(|(at, part)| Wanted::new(self.lock_for(zone, at, part), part.mode));
+        let wanted: PerLock<Wanted> = wanted.collect();
+        if judged == Judged::Waits {
+            let (ticket, action) = ((origin.ticket(), zone), TicketAction::Take(options));
+            return Ok(self.enqueue(&wanted, ticket, acquire.wait_ms, action, from));
+        }
+        let grant = self.grant_at_once(&wanted, options, (command, from));
+        let granted = self.granted(grant, acquire.parts.without_value());
+        if acquire.reentrant {
+            wanted.iter().for_each(|it| self.let_in_next(it.lock));
+        }
+        Ok(granted)
+    }
+
+    /// What a claim that is not refused asks for, except its locks.
+    pub(super) fn options_of(
+        &mut self,
+        command: &Command,
+        acquire: &Acquire,
+        holder: Box<[u8]>,
+    ) -> GrantOptions {
+        GrantOptions {
+            life: acquire.life,
+            holder,
+            reentrant: acquire.reentrant,
+            delay_ms: u16::try_from(acquire.delay_ms).unwrap_or(u16::MAX),
+            priority: acquire.priority,
+            any: acquire.any.is_some(),
+            asked: None,
+            value: acquire.parts.value().map(|value| (**value).into()),
+            user: self.user_for(command),
+        }
+    }
+
+    /// Grants locks to a claim that did not wait.
+    pub(super) fn grant_at_once(
+        &mut self,
+        wanted: &[Wanted],
+        options: GrantOptions,
+        (command, from): (&Command, RequestSource),
+    ) -> Ref<Grant> {
+        let terms = GrantTerms {
+            zone: command.zone,
+            deadline: None,
+            session: from.session(),
+            request: from.request(),
+            told: self.told(options.life, from, command.command_id),
+            is_reserved: false,
+            options,
+        };
+        self.grant(wanted, terms)
+    }
+
+    /// The answer to a claim that gets this grant at once, and the outcome for its retries.
+    pub(super) fn granted(&self, at: Ref<Grant>, parts: Parts) -> (Answer, Option<Outcome>) {
+        let grant = self.describe(at, parts, false);
+        let fence = grant.fence;
+        (Answer::Granted(grant), Some(Outcome::Granted { fence }))
+    }
+
+    /// The lock of a part. The first claim for a lock decides how it is shared.
+    pub(super) fn lock_for(
+        &mut self,
+        zone: ZoneId,
+        found: Option<Ref<Lock>>,
+        part: &Part,
+    ) -> Ref<Lock> {
+        // While locks are woken, an unused one may still know how it was shared.
+        if let Some(unused) = found.filter(|at| !self.queues.is_used(self.locks.at(*at))) {
+            self.locks.unshare(unused);
+        }
+        let at = found.unwrap_or_else(|| self.locks.insert(zone, part.key.as_bytes()));
+        if let Mode::Permits { capacity, .. } = part.mode
+            && self.locks.capacity(self.locks.at(at)).is_none()
+        {
+            self.locks.set_capacity(at, capacity);
+        }
+        at
+    }
+
+    /// Refuses a claim if the lock, as it is used at the moment, is shared in another way.
+    pub(super) fn check_sharing(&self, lock: Ref<Lock>, mode: Mode) -> Result<(), Refusal> {
+        let lock = self.locks.at(lock);
+        if !self.queues.is_used(lock) {
+            return Ok(());
+        }
+        match (self.locks.capacity(lock), mode) {
+            (Some(now), Mode::Permits { capacity, .. }) if now == capacity => Ok(()),
+            (Some(capacity), _) => Err(Refusal::HasCapacity { capacity }),
+            (None, Mode::Permits { .. }) => Err(Refusal::NoPermits),
+            (
+                None,
+                Mode::Exclusive
+                | Mode::Shared
+                | Mode::Null
+                | Mode::ConcurrentRead
+                | Mode::ConcurrentWrite
+                | Mode::ProtectedWrite,
+            ) => Ok(()),
+        }
+    }
+
+    /// Changes the number of permits of a lock.
+    fn resize(
+        &mut self,
+        zone: ZoneId,
+        key: &Key,
+        capacity: u32,
+        events: &mut Vec<Event>,
+    ) -> Result<Answer, Refusal> {
+        self.settle(zone, key, events);
+        let at = self.lock_with_permits(zone, key)?;
+        self.locks.set_capacity(at, capacity);
+        self.budget.allow_one();
+        self.woken.push_back(at);
+        self.wake(false, events);
+        Ok(Answer::Resized { capacity })
+    }
+
+    /// A lock that is in use and shared by permits.
+    pub(super) fn lock_with_permits(&self, zone: ZoneId, key: &Key) -> Result<Ref<Lock>, Refusal> {
+        let found = self.locks.named(zone, key.as_bytes());
+        let by_permits = found.filter(|at| self.locks.capacity(self.locks.at(*at)).is_some());
+        by_permits.ok_or(Refusal::NoPermits)
+    }
+
+    /// The locks of a claim, after their expired claims were removed. `None` for a lock that is
+    /// free and not waited for.
+    pub(super) fn look(
+        &mut self,
+        zone: ZoneId,
+        parts: &Parts,
+        events: &mut Vec<Event>,
+    ) -> PerLock<Option<Ref<Lock>>> {
+        let settle = |part: &Part| self.settle(zone, &part.key, events);
+        let mut found: PerLock<Option<Ref<Lock>>> = parts.iter().map(settle).collect();
+        // Updating one lock may have removed the record of another.
+        for at in &mut found {
+            *at = at.filter(|at| self.locks.peek(*at).is_some());
+        }
+        found
+    }
+
+    pub(super) fn exceeded(&self, zone: ZoneId, keys: usize, free: bool) -> Option<Limited> {
+        let quota = self.shared.quota(zone);
+        self.zones.get(&zone)?;
+        let waiting = self.queues.waiting_in(zone) + keys;
+        if self.grants.held_in(zone) + waiting > capped(self.limits.locks, quota.locks) {
+            return Some(Limited::Locks);
+        }
+        let tickets_max = capped(self.limits.tickets, quota.tickets);
+        (!free && waiting > tickets_max).then_some(Limited::Tickets)
+    }
+
+    /// The holder's name to store. It is the name in the claim, the identifier of the session, the
+    /// authenticated user, or the session's number, whichever comes first. It is empty if the grant
+    /// lives with a session that has an identifier.
+    pub(super) fn holder_to_keep(
+        &self,
+        command: &Command,
+        acquire: &Acquire,
+        session: Option<Ref<Session>>,
+    ) -> Box<[u8]> {
+        if !acquire.holder.is_empty() {
+            return Box::from(&*acquire.holder);
+        }
+        let identifier = self.name(&[], session);
+        if !identifier.is_empty() {
+            let has_it = acquire.life == Life::Session;
+            return Box::from(if has_it { &[] } else { identifier });
+        }
+        match session.filter(|_| command.principal.is_empty()) {
+            Some(session) => {
+                let number = self.sessions.at(session).id.hex_digits();
+                [b"session ".as_slice(), &number].concat().into()
+            }
+            None => Box::from(&*command.principal),
+        }
+    }
+
+    fn release(
+        &mut self,
+        (zone, key, fence): (ZoneId, &Key, Fence),
+        all: bool,
+        from: RequestSource,
+        events: &mut Vec<Event>,
+    ) -> Result<Answer, Refusal> {
+        let is_known = !matches!(from, RequestSource::Anonymous);
+        let released = self.plan_release((zone, key, fence), all, is_known)?;
+        let (already, entered) = match released {
+            Released::Already(None) => (true, 0),
+            Released::Already(Some(dead)) => {
+                self.budget.allow_one();
+                self.lose(dead, events);
+                self.wake(false, events);
+                (true, 0)
+            }
+            Released::Entry(at) => {
+                self.grants.change(at, |grant| grant.entered -= 1);
+                (false, self.grants.at(at).entered)
+            }
+            Released::Grant(at) => {
+                self.budget.allow_one();
+                self.tell_no_more(at);
+                self.note_grant(at, What::Released, None);
+                self.end(at, events);
+                self.wake(false, events);
+                (false, 0)
+            }
+        };
+        Ok(Answer::Released {
+            fence,
+            already,
+            entered: entered.into(),
+        })
+    }
+
+    /// What a release would end, without changing anything.
+    pub(super) fn plan_release(
+        &self,
+        (zone, key, fence): (ZoneId, &Key, Fence),
+        all: bool,
+        is_known: bool,
+    ) -> Result<Released, Refusal> {
+        let given = self.zones.get(&zone).map(|zone| zone.fence);
+        if fence > given.unwrap_or_default() {
+            return Err(Refusal::NotHeld);
+        }
+        let found = self.grant_of(zone, key.as_bytes(), fence);
+        let Some(at) = found.filter(|at| self.is_alive(self.grants.at(*at))) else {
+            return Ok(Released::Already(found));
+        };
+        if self.grants.at(at).entered <= 1 || all {
+            return Ok(Released::Grant(at));
+        }
+        if !is_known {
+            return Err(Refusal::Invalid {
+                what: "a retry of a release that counts down must be known as one",
+            });
+        }
+        Ok(Released::Entry(at))
+    }
+
+    fn cancel(
+        &mut self,
+        zone: ZoneId,
+        id: TicketId,
+        from: RequestSource,
+        events: &mut Vec<Event>,
+    ) -> Result<Answer, Refusal> {
+        if let Some(at) = self.tickets.named(zone, &id) {
+            self.still_waits(at, events);
+        }
+        let at = self.ticket_to_cancel(zone, id, from.session())?;
+        self.end_ticket(at, Refusal::Cancelled, events);
+        self.budget.allow_one();
+        self.wake(false, events);
+        Ok(Answer::Cancelled { ticket: id })
+    }
+
+    /// A waiting ticket. Only a session itself can cancel its tickets.
+    pub(super) fn ticket_to_cancel(
+        &self,
+        zone: ZoneId,
+        id: TicketId,
+        session: Option<Ref<Session>>,
+    ) -> Result<Ref<Ticket>, Refusal> {
+        let found = self.tickets.named(zone, &id);
+        let own = found.filter(|at| {
+            let ticket = self.tickets.at(*at);
+            let owner = ticket.session();
+            self.is_ticket_alive(ticket) && (owner.is_none() || owner == session)
+        });
+        own.ok_or(Refusal::NoSuchTicket)
+    }
+
+    fn confirm(
+        &mut self,
+        (zone, id): (ZoneId, TicketId),
+        command_id: CommandId,
+        events: &mut Vec<Event>,
+    ) -> Result<Answer, Refusal> {
+        let waiting = self.hear_again((zone, id), command_id, events);
+        let at = waiting.ok_or(Refusal::NoSuchTicket)?;
+        let ticket = self.tickets.at(at);
+        if ticket.offered && !ticket.has_caller_at(command_id.node) {
+            return Ok(Answer::Offered { ticket: id }); // its client left since
+        }
+        if ticket.offered {
+            let answer = self.grant_ticket(at, events);
+            self.wake(false, events);
+            return Ok(answer);
+        }
+        Ok(self.queued(ticket))
+    }
+}
+
+/// What a release ends.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Released {
+    /// Nothing, because the grant had already ended. Its record may still exist.
+    Already(Option<Ref<Grant>>),
+    /// One entry of a re-entrant grant.
+    Entry(Ref<Grant>),
+    Grant(Ref<Grant>),
+}
+
+/// The smaller of the machine's limit and the zone's quota.
+pub(super) fn capped(limit: usize, quota: Option<u64>) -> usize {
+    let quota = quota.and_then(|quota| usize::try_from(quota).ok());
+    quota.map_or(limit, |quota| quota.min(limit))
+}
+
+/// No holder would lose a lock.
+fn none<T>(_: T) -> Vec<Ref<Grant>> {
+    vec![]
+}

@@ -1,0 +1,168 @@
+//! Dry runs: tells what would become of a command, without applying it.
+//!
+//! Each command has a function that decides and one that acts. The log and the dry run both call
+//! the first. Trying a command on a copy of the machine would take too long for an answer.
+
+use crate::base::ids::{SessionId, ZoneId};
+use crate::base::limits::BLOCKERS_SHOWN_MAX;
+use crate::collections::table::Ref;
+use crate::machine::lock::convert::ConversionStep;
+use crate::machine::lock::grant::Wanted;
+use crate::machine::lock::plan::{ClaimToDecide, Judged, known};
+use crate::machine::lock::wait_queue::position_behind;
+use crate::machine::store::queue_key::QueueKey;
+use crate::machine::store::records::{Grant, Lock, Session};
+use crate::machine::work_queue::Search;
+use crate::machine::{Machine, Origin};
+use crate::protocol::answer::{Blocker, Refusal};
+use crate::protocol::command::{Acquire, Client, Command, Convert, Operation};
+use crate::protocol::lock_set::Parts;
+use alloc::vec::Vec;
+
+/// What would become of a command if it were applied at once.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub enum DryRun {
+    /// A claim would get these locks at once, or a conversion would change them to these modes.
+    Get(Parts),
+    /// The claim would wait.
+    Wait {
+        /// Its position in the queue.
+        position: u64,
+        /// The holders that it would wait for, a few at most.
+        by: Vec<Blocker>,
+    },
+    /// The command would be done.
+    Do {
+        /// The holders that would lose a lock by it, a few at most.
+        ends: Vec<Blocker>,
+    },
+    /// The command would be refused.
+    Fail(Refusal),
+}
+
+impl Machine {
+    /// What would become of a command if it were applied at once. Holders whose time has ended
+    /// still count here until they are removed. The command is treated as new, although a retry may
+    /// already have an answer. A take that needs [`Self::resume_dry_run`] fails as `Outdated`.
+    pub(crate) fn dry_run(&self, command: &Command) -> DryRun {
+        self.foresee(command).unwrap_or_else(DryRun::Fail)
+    }
+
+    /// The session that numbers a command, if any. It does not matter for renewals and changes of
+    /// the configuration, which are never answered from memory.
+    pub(in crate::machine) fn session_that_asks(
+        &self,
+        command: &Command,
+    ) -> Result<Option<Ref<Session>>, Refusal> {
+        let is_numbered = !matches!(
+            command.operation,
+            Operation::Renew { .. } | Operation::KeepAlive { .. } | Operation::Configure(_)
+        );
+        match command.client {
+            Client::Session { id, .. } if is_numbered => {
+                self.living_session(command.zone, id).map(Some)
+            }
+            Client::Session { .. } | Client::None | Client::Key(_) => Ok(None),
+        }
+    }
+
+    pub(in crate::machine) fn foresee_claim(
+        &self,
+        command: &Command,
+        acquire: &Acquire,
+        session: Option<Ref<Session>>,
+    ) -> Result<DryRun, Refusal> {
+        let zone = command.zone;
+        let found = acquire.parts.iter();
+        let found = found.map(|part| self.locks.named(zone, part.key.as_bytes()));
+        let found: Vec<Option<Ref<Lock>>> = found.collect();
+        if let Some(entered) = self.plan_reentry(session, &found, acquire) {
+            return Ok(DryRun::Get(self.parts_held(entered?)));
+        }
+        let ticket = Origin::after(self.applied).ticket();
+        let queue_key = QueueKey::of_claim(self.stamp, acquire.priority, ticket);
+        if acquire.parts.indirect().is_some() {
+            return self.foresee_indirect((command, acquire), queue_key, Search::of_dry_run());
+        }
+        let name = self.holder_to_keep(command, acquire, session);
+        let claim = ClaimToDecide {
+            zone,
+            acquire,
+            found: &found,
+            queue_key,
+            session,
+            name: self.name(&name, session),
+            user: &command.principal,
+        };
+        let mut visits = self.limits.deadlock_visits;
+        Ok(match self.plan(&claim, &mut visits)? {
+            Judged::Free => DryRun::Get(acquire.parts.clone()),
+            Judged::One(parts) => {
+                return self.foresee_claim(command, &acquire.of_one(parts), session);
+            }
+            Judged::Waits => {
+                let known = known(&found, &acquire.parts);
+                self.foresee_wait(queue_key, None, &known, acquire.any.is_some())
+            }
+        })
+    }
+
+    pub(in crate::machine) fn foresee_conversion(
+        &self,
+        zone: ZoneId,
+        convert: &Convert,
+        session: Option<Ref<Session>>,
+    ) -> Result<DryRun, Refusal> {
+        let queue_key = QueueKey::of_conversion(self.stamp, Origin::after(self.applied).ticket());
+        let mut visits = self.limits.deadlock_visits;
+        let judged = self.plan_conversion((zone, convert), queue_key, session, &mut visits);
+        let (grant, changes, course) = judged?;
+        Ok(match course {
+            ConversionStep::Less | ConversionStep::More => DryRun::Get(convert.parts.clone()),
+            ConversionStep::Waits => self.foresee_wait(queue_key, Some(grant), &changes, false),
+        })
+    }
+
+    fn foresee_wait(
+        &self,
+        queue_key: QueueKey,
+        converts: Option<Ref<Grant>>,
+        wanted: &[Wanted],
+        any: bool,
+    ) -> DryRun {
+        DryRun::Wait {
+            position: self.position_of(queue_key, wanted, any),
+            by: self.blockers(queue_key, converts, wanted.iter().copied()),
+        }
+    }
+
+    pub(in crate::machine) fn living_session(
+        &self,
+        zone: ZoneId,
+        id: SessionId,
+    ) -> Result<Ref<Session>, Refusal> {
+        let found = self.session_of(zone, id);
+        found.ok_or_else(|| self.why_gone(zone, id))
+    }
+
+    /// Some of the grants that would end with a session.
+    pub(in crate::machine) fn ended_with(&self, session: Ref<Session>) -> Vec<Ref<Grant>> {
+        let grants = self.grants.of(self.sessions.at(session));
+        let alive = grants.filter(|at| self.is_alive(self.grants.at(*at)));
+        alive.take(BLOCKERS_SHOWN_MAX).collect()
+    }
+
+    /// The position that a claim would get in its queues.
+    pub(in crate::machine) fn position_of(
+        &self,
+        queue_key: QueueKey,
+        wanted: &[Wanted],
+        any: bool,
+    ) -> u64 {
+        let before = wanted.iter().map(|wanted| {
+            let last = self.last_before(queue_key, *wanted);
+            last.map_or(0, |at| u64::from(self.queues.rank(at)) + 1)
+        });
+        position_behind(before, any)
+    }
+}

@@ -1,0 +1,448 @@
+//! Indirect claims: the server finds their locks. A claim for limits gets the counters of the limits
+//! that apply to its pairs, and a worker gets a ready channel with the counters of that.
+//!
+//! The locks are found again at each look, because limits and channels change while a claim waits.
+//! It waits in one queue only: that of the first lock that it cannot get, or that of the workers. So
+//! it holds back no claim elsewhere, and one full limit does not stop the claims of others. It joins
+//! the other queues, at the position of its arrival, only when it is first in all of them and fits.
+//!
+//! The price is that a claim for two busy limits waits until both have room at the same time. It is
+//! never refused as a deadlock, like other claims for permits.
+//!
+//! Clients do not learn the counters of a grant. Its token depends on the locks that they named, or
+//! on the channel.
+
+use super::dry_run::DryRun;
+use crate::base::ids::ZoneId;
+use crate::collections::table::Ref;
+use crate::config::Access;
+use crate::machine::delivery::dedup::RequestSource;
+use crate::machine::limit::Limit;
+use crate::machine::lock::grant::Wanted;
+use crate::machine::store::Turn;
+use crate::machine::store::queue_key::QueueKey;
+use crate::machine::store::records::{Lock, Outcome, QueueEntry, Ticket, TicketAction, WaitQueue};
+use crate::machine::work_queue::{Search, Unfinished};
+use crate::machine::{Machine, Origin};
+use crate::protocol::answer::{Answer, Event, Refusal, Table as Limited};
+use crate::protocol::command::{Acquire, Command, Mode};
+use crate::protocol::key::{Key, KeyKind, LIMIT_NAME, TOLERATES_NAME, Value, is_counter, text_in};
+use crate::protocol::lock_set::{Part, Parts};
+use alloc::borrow::Cow;
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+
+/// The locks of an indirect claim, as things are.
+#[derive(Debug)]
+pub(in crate::machine) enum Resolved {
+    /// The claim can get all of its locks.
+    Free {
+        /// The locks, in the order of keys.
+        parts: Vec<Part>,
+        /// The channel after which the round robin continues, if a worker asked for that order.
+        turn: Option<Turn>,
+    },
+    /// The claim has to wait for this one.
+    Blocked(Part),
+}
+
+impl Resolved {
+    pub(in crate::machine) fn free(mut parts: Vec<Part>, turn: Option<Turn>) -> Self {
+        parts.sort_unstable_by(|a, b| a.key.cmp(&b.key));
+        Self::Free { parts, turn }
+    }
+}
+
+impl Acquire {
+    /// The locks of an indirect claim. A worker's key gets the taints that it tolerates.
+    pub(in crate::machine) fn asked(&self) -> Cow<'_, Parts> {
+        if !self.tolerates.is_empty() && self.parts.is_for_item() {
+            let Part { key, mode } = self.parts.first();
+            let taints = Value::Bytes(self.tolerates.as_bytes().into());
+            if let Ok(key) = key.with(TOLERATES_NAME, taints) {
+                return Cow::Owned(Parts::one(key, *mode));
+            }
+        }
+        Cow::Borrowed(&self.parts)
+    }
+}
+
+impl Machine {
+    /// Whether a claim could get this lock at once. The maximum of a counter is that in `part`: the
+    /// lock learns of a change only when a claim joins it.
+    pub(in crate::machine) fn is_free_for(
+        &self,
+        zone: ZoneId,
+        queue_key: QueueKey,
+        part: &Part,
+    ) -> bool {
+        let found = self.locks.named(zone, part.key.as_bytes());
+        let (_, n, capacity) = part.mode.numbers();
+        match found.filter(|at| self.queues.is_used(self.locks.at(*at))) {
+            None => n <= capacity,
+            Some(at) if is_counter(part.key.as_bytes()) => {
+                self.locks.permits_taken(at) + u64::from(n) <= u64::from(capacity)
+                    && self.is_in_front(queue_key, at)
+            }
+            Some(at) => self.is_first(queue_key, Wanted::new(at, part.mode)),
+        }
+    }
+
+    /// Finds the locks of an indirect claim. It keeps waiting for the lock `stands` while that stops
+    /// it. The refusal is `Outdated` if the search for a channel is unfinished.
+    pub(in crate::machine) fn resolve(
+        &self,
+        (zone, asked): (ZoneId, &Parts),
+        (queue_key, stands): (QueueKey, Option<&[u8]>),
+        search: &mut Search,
+    ) -> Result<Resolved, Refusal> {
+        let own = asked.last();
+        let permits = (own.mode == Mode::Shared).then(|| own.key.permits());
+        let Some(n) = permits.flatten() else {
+            let is_next = self.is_free_for(zone, queue_key, own);
+            let found = is_next.then(|| self.next_channel((zone, &own.key), queue_key, search));
+            let found = found.transpose().map_err(|Unfinished| Refusal::Outdated)?;
+            return Ok(found
+                .flatten()
+                .unwrap_or_else(|| Resolved::Blocked(own.clone())));
+        };
+        let mut parts = self.counters(zone, own.key.as_bytes(), n)?;
+        // A claim for more than the maximum would hold back all others for ever.
+        if let Some(small) = parts.iter().find(|part| n > part.mode.numbers().2) {
+            return Err(self.limit_full(zone, queue_key, small));
+        }
+        for part in asked.iter() {
+            let mut part = part.clone();
+            if let Some(lock) = self.locks.named(zone, part.key.as_bytes()) {
+                if stands.is_some() {
+                    part.mode = self.resized(lock, part.mode);
+                }
+                self.check_sharing(lock, part.mode)?;
+            }
+            parts.push(part);
+        }
+        let is_blocked = |part: &&Part| !self.is_free_for(zone, queue_key, part);
+        let present = parts
+            .iter()
+            .find(|part| Some(part.key.as_bytes()) == stands);
+        let blocked = present.filter(is_blocked);
+        Ok(match blocked.or_else(|| parts.iter().find(is_blocked)) {
+            Some(part) => Resolved::Blocked(part.clone()),
+            None => Resolved::free(parts, None),
+        })
+    }
+
+    /// The mode of a waiting claim with the present capacity of its lock, if its permits fit that.
+    fn resized(&self, lock: Ref<Lock>, mode: Mode) -> Mode {
+        let lock = self.locks.at(lock);
+        let capacity = self.locks.capacity(lock);
+        match (mode, capacity.filter(|_| self.queues.is_used(lock))) {
+            (Mode::Permits { n, .. }, Some(capacity)) if n <= capacity => {
+                Mode::Permits { n, capacity }
+            }
+            _ => mode,
+        }
+    }
+
+    /// Decides whether a new indirect claim is served at once, waits, or is refused.
+    pub(in crate::machine) fn plan_indirect(
+        &self,
+        (command, acquire): (&Command, &Acquire),
+        (asked, queue_key): (&Parts, QueueKey),
+        search: &mut Search,
+    ) -> Result<Resolved, Refusal> {
+        let zone = command.zone;
+        if self.shared.access(zone) != Access::Open {
+            return Err(Refusal::ZoneClosed);
+        }
+        self.check_taints(zone, &acquire.parts, &acquire.tolerates)?;
+        let resolved = self.resolve((zone, asked), (queue_key, None), search)?;
+        let exceeded = match &resolved {
+            Resolved::Free { parts, .. } => self.exceeded(zone, parts.len(), true),
+            Resolved::Blocked(part) if acquire.wait_ms == 0 => {
+                return Err(self.why_blocked(zone, queue_key, part));
+            }
+            Resolved::Blocked(part) => {
+                let is_new = part.key.kind() == KeyKind::Workers
+                    && self.locks.named(zone, part.key.as_bytes()).is_none();
+                let is_full = is_new && self.workers.count_in(zone) >= self.limits.selectors;
+                let too_many = is_full.then_some(Limited::Selectors);
+                too_many.or_else(|| self.exceeded(zone, 1, false))
+            }
+        };
+        exceeded.map_or(Ok(()), |what| Err(Refusal::Quota { what }))?;
+        if let Some(allowance) = self.allowance(zone, &command.principal) {
+            allowance.check(&acquire.parts, acquire.locks_counted())?;
+        }
+        Ok(resolved)
+    }
+
+    /// Serves a new indirect claim, or queues it.
+    pub(in crate::machine) fn acquire_indirect(
+        &mut self,
+        (origin, command, acquire): (Origin, &Command, &Acquire),
+        from: RequestSource,
+    ) -> Result<(Answer, Option<Outcome>), Refusal> {
+        let (zone, asked) = (command.zone, acquire.asked());
+        let queue_key = QueueKey::of_claim(self.stamp, acquire.priority, origin.ticket());
+        let own = (zone, &asked.last().key);
+        let (judged, passed) = self.searching(own, |machine, search| {
+            machine.plan_indirect((command, acquire), (&asked, queue_key), search)
+        });
+        self.budget.spend_visits(passed);
+        let resolved = self.after_deferred_claims(own, queue_key, judged)?;
+        let holder = self.holder_to_keep(command, acquire, from.session());
+        let mut options = self.options_of(command, acquire, holder);
+        Ok(match resolved {
+            Resolved::Free { parts, turn } => {
+                turn.iter().for_each(|it| self.items.pass(zone, it));
+                let wanted = self.records_for(zone, &parts);
+                let grant = self.grant_at_once(&wanted, options, (command, from));
+                self.granted(grant, visible(parts))
+            }
+            Resolved::Blocked(part) => {
+                let wanted = self.records_for(zone, &[part]);
+                // The command's bytes would keep its whole entry in memory.
+                let copy = |part: &Part| Part {
+                    key: Key::copied(part.key.as_bytes()),
+                    mode: part.mode,
+                };
+                options.asked = Some(Box::new(Parts::sorted(asked.iter().map(copy))));
+                let (ticket, action) = ((origin.ticket(), zone), TicketAction::Take(options));
+                self.enqueue(&wanted, ticket, acquire.wait_ms, action, from)
+            }
+        })
+    }
+
+    /// What would become of a new indirect claim. The refusal is `Outdated` if the search is unfinished.
+    pub(in crate::machine) fn foresee_indirect(
+        &self,
+        (command, acquire): (&Command, &Acquire),
+        queue_key: QueueKey,
+        mut search: Search,
+    ) -> Result<DryRun, Refusal> {
+        let asked = acquire.asked();
+        let resolved = self.plan_indirect((command, acquire), (&asked, queue_key), &mut search);
+        Ok(match resolved? {
+            Resolved::Free { parts, .. } => DryRun::Get(visible(parts)),
+            Resolved::Blocked(part) => {
+                let lock = self.locks.named(command.zone, part.key.as_bytes());
+                let wanted = lock.map(|lock| Wanted::new(lock, part.mode));
+                DryRun::Wait {
+                    position: self.position_of(queue_key, wanted.as_slice(), false),
+                    by: self
+                        .why_blocked(command.zone, queue_key, &part)
+                        .into_holders(),
+                }
+            }
+        })
+    }
+
+    /// The refusal of an indirect claim that does not wait for this lock any longer.
+    pub(in crate::machine) fn why_blocked(
+        &self,
+        zone: ZoneId,
+        queue_key: QueueKey,
+        part: &Part,
+    ) -> Refusal {
+        match part.key.kind() {
+            KeyKind::Workers => Refusal::NoItem,
+            KeyKind::Counter => self.limit_full(zone, queue_key, part),
+            KeyKind::Plain | KeyKind::Channel | KeyKind::Limited => {
+                let lock = self.locks.named(zone, part.key.as_bytes());
+                let wanted = lock.map(|lock| Wanted::new(lock, part.mode));
+                let by = self.blockers(queue_key, None, wanted.into_iter());
+                Refusal::Held { by }
+            }
+        }
+    }
+
+    /// The locks that an indirect claim gets or waits for. Each gets a record if it has none.
+    pub(in crate::machine) fn records_for(&mut self, zone: ZoneId, parts: &[Part]) -> Vec<Wanted> {
+        let wanted = parts.iter().map(|part| {
+            let found = self.locks.named(zone, part.key.as_bytes());
+            if found.is_none() && part.mode == Mode::Exclusive {
+                self.workers.insert(zone, part.key.as_bytes());
+            }
+            let lock = self.lock_for(zone, found, part);
+            if let Mode::Permits { capacity, .. } = part.mode
+                && found.is_some()
+                && is_counter(part.key.as_bytes())
+            {
+                self.locks.set_capacity(lock, capacity);
+            }
+            Wanted::new(lock, part.mode)
+        });
+        wanted.collect()
+    }
+
+    /// The locks of a waiting indirect claim, as things are.
+    pub(in crate::machine) fn resolve_ticket(
+        &self,
+        (ticket, asked): (&Ticket, &Parts),
+        search: &mut Search,
+    ) -> Result<Resolved, Refusal> {
+        let stands = self.wanted_by(ticket).next();
+        let stands = stands.map(|wanted| &*self.locks.at(wanted.lock).key);
+        self.resolve((ticket.zone, asked), (ticket.queue_key(), stands), search)
+    }
+
+    /// The locks of an indirect claim that is first in its queue. `None` if that is left to a later entry.
+    fn resolve_first(
+        &mut self,
+        queue: Ref<WaitQueue>,
+        (at, asked): (Ref<Ticket>, &Parts),
+    ) -> Option<Result<Resolved, Refusal>> {
+        // An unfinished search uses none of the entry's keys, which are also for what is due.
+        let may_resume = asked.is_for_item() && self.remembers_searches();
+        let is_left = if may_resume {
+            self.queues.at(queue).in_work
+        } else {
+            // Each command may serve one claim, but not each may search a whole queue.
+            let may_search = !asked.is_for_item() || self.budget.may_pass_channels();
+            !self.has_room_for(at, false) || !may_search
+        };
+        if is_left {
+            self.defer(queue);
+            return None;
+        }
+        let zone = self.tickets.at(at).zone;
+        let (resolved, passed) = self.searching((zone, &asked.last().key), |machine, search| {
+            machine.resolve_ticket((machine.tickets.at(at), asked), search)
+        });
+        self.budget.spend_channels(passed);
+        if matches!(resolved, Err(Refusal::Outdated)) {
+            self.postpone(zone, queue);
+            None
+        } else if may_resume && !self.has_room_for(at, false) {
+            self.defer(queue);
+            None
+        } else {
+            Some(resolved)
+        }
+    }
+
+    /// Serves an indirect claim that is first in its queue, or moves it to the queue of another lock.
+    /// [`Self::wake`] calls this, and the locks are marked for it.
+    pub(in crate::machine) fn serve_indirect(
+        &mut self,
+        queue: Ref<WaitQueue>,
+        (at, asked): (Ref<Ticket>, &Parts),
+        events: &mut Vec<Event>,
+    ) {
+        let (zone, turn) = (self.tickets.at(at).zone, self.tickets.at(at).queue_key());
+        let lock = self.queues.at(queue).lock;
+        self.serve_or_move(queue, (at, asked), events);
+        // The next claim goes before the marked workers, which would skip the channels of its counter.
+        let has_workers = self.remembers_searches() && self.workers.count_in(zone) > 0;
+        if has_workers && !asked.is_for_item() && self.first_turn_at(lock) != Some(turn) {
+            self.woken.push_front(lock);
+        }
+    }
+
+    fn serve_or_move(
+        &mut self,
+        queue: Ref<WaitQueue>,
+        (at, asked): (Ref<Ticket>, &Parts),
+        events: &mut Vec<Event>,
+    ) {
+        let (zone, queue_key) = (self.tickets.at(at).zone, self.tickets.at(at).queue_key());
+        let Some(resolved) = self.resolve_first(queue, (at, asked)) else {
+            return;
+        };
+        let (parts, turn) = match resolved {
+            Ok(Resolved::Free { parts, turn }) => (parts, turn),
+            Ok(Resolved::Blocked(part)) => return self.wait_only_for(at, &[part]),
+            Err(refusal) => return self.end_ticket(at, refusal, events),
+        };
+        if self.shared.access(zone) == Access::Frozen {
+            return self.end_ticket(at, Refusal::ZoneClosed, events);
+        }
+        match self.earlier_worker((zone, queue_key), &parts) {
+            Ok(Some(workers)) => {
+                self.woken.push_front(self.queues.at(queue).lock);
+                return self.woken.push_front(workers);
+            }
+            Ok(None) => {}
+            Err(Unfinished) => return self.postpone(zone, queue),
+        }
+        // The claim counts as one lock already.
+        let exceeded = (parts.len() > 1).then(|| self.exceeded(zone, parts.len() - 1, true));
+        if let Some(what) = exceeded.flatten() {
+            return self.end_ticket(at, Refusal::Quota { what }, events);
+        }
+        let needs_no_offer = self.needs_no_offer(at);
+        if needs_no_offer || self.is_there(at, events) {
+            self.spend(parts.len() - 1);
+            turn.iter().for_each(|it| self.items.pass(zone, it));
+            self.wait_only_for(at, &parts);
+            if needs_no_offer {
+                self.grant_ticket(at, events);
+            } else {
+                self.offer(at);
+                let ticket = self.tickets.at(at).id;
+                events.push(Event::Offered { ticket });
+            }
+        }
+    }
+
+    /// Lets an indirect claim without an offer wait for these locks instead of its present ones. The
+    /// caller must then call [`Self::wake`].
+    fn wait_only_for(&mut self, at: Ref<Ticket>, parts: &[Part]) {
+        let ticket = self.tickets.at(at);
+        let zone = ticket.zone;
+        let present = self.wanted_by(ticket);
+        let present = present.map(|wanted| &*self.locks.at(wanted.lock).key);
+        if present.eq(parts.iter().map(|part| part.key.as_bytes())) {
+            return drop(self.records_for(zone, parts));
+        }
+        let mut next: Option<Ref<QueueEntry>> = ticket.entries;
+        while let Some(entry) = next {
+            next = self.give_up(entry, false, zone);
+        }
+        for wanted in self.records_for(zone, parts).into_iter().rev() {
+            next = Some(self.stand(at, wanted, next));
+        }
+        self.tickets.change(at, |ticket| ticket.entries = next);
+    }
+
+    /// Lets a claim without an offer wait at its counter of a limit, unless it is about to be refused. The
+    /// caller must then call [`Self::wake`].
+    pub(in crate::machine) fn wait_for_limit(&mut self, at: Ref<Ticket>, limit: &Limit) {
+        let own = self.tickets.at(at).asked().and_then(Parts::indirect);
+        let counter = own.and_then(|own| {
+            let n = own.key.permits().filter(|n| *n <= limit.capacity())?;
+            let counters = self.counters(limit.zone, own.key.as_bytes(), n).ok()?;
+            let is_of_limit = |it: &Part| text_in(it.key.as_bytes(), LIMIT_NAME) == &*limit.name;
+            counters.into_iter().find(is_of_limit)
+        });
+        let Some(counter) = counter else {
+            return self.wait_for_own_pairs(at);
+        };
+        self.wait_only_for(at, core::slice::from_ref(&counter));
+        let lock = self.locks.named(limit.zone, counter.key.as_bytes());
+        self.woken.extend(lock);
+    }
+
+    /// Takes an indirect claim without an offer out of its queues. It waits for its own pairs, where it
+    /// holds back no other claim, until its locks are found again. The caller must then call
+    /// [`Self::wake`].
+    pub(in crate::machine) fn wait_for_own_pairs(&mut self, at: Ref<Ticket>) {
+        let ticket = self.tickets.at(at);
+        if let Some(own) = ticket.asked().and_then(Parts::indirect).cloned() {
+            let zone = ticket.zone;
+            self.wait_only_for(at, core::slice::from_ref(&own));
+            let lock = self.locks.named(zone, own.key.as_bytes());
+            self.woken.extend(lock);
+        }
+    }
+}
+
+/// The locks of a grant that its client is told of.
+fn visible(parts: Vec<Part>) -> Parts {
+    Parts::sorted(
+        parts
+            .into_iter()
+            .filter(|it| !is_counter(it.key.as_bytes())),
+    )
+}

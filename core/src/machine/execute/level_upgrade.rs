@@ -1,0 +1,139 @@
+//! Levels: the versions of the rules by which the log is applied.
+//!
+//! While a cluster is upgraded, servers of two versions apply the same log and must reach the same
+//! state. So a change of what an entry does belongs to a new [`Level`], which begins in four steps.
+//! Each is a [`Notice`] in the log, and all must be made under one leader:
+//!
+//! 1. Each server reports the highest level that it knows.
+//! 2. When all members know a level, the leader asks them to store it.
+//! 3. Each server writes the level into its superblock, and reports that. From then on an older
+//!    program refuses its data directory, and the server refuses peers that run such a program.
+//! 4. When all members have stored the level, the leader raises it. It applies to all later entries.
+//!
+//! The programs of levels 1 and 2 count a notice that they do not know as an unreadable command, and
+//! go on. So steps 2 and 3 are what keeps them from entries that they would apply wrongly. A rise to
+//! level 2 has neither, because the program of that level stores nothing.
+
+use crate::base::ids::{Boot, Fence, NodeId, Slot};
+use crate::base::level::Level;
+use crate::machine::Machine;
+use crate::protocol::log_codec::{self, Notice};
+use alloc::collections::BTreeMap;
+
+/// The progress towards the next level under the present leader. It is not part of the agreed state.
+#[derive(Debug, Default)]
+pub(in crate::machine) struct Upgrade {
+    /// The level that each server knows, with the start in which it reported that.
+    known: BTreeMap<NodeId, (Boot, u16)>,
+    /// The level that the leader has asked the servers to store.
+    requested: Option<Level>,
+    /// The level that each server has stored.
+    stored: BTreeMap<NodeId, u16>,
+    /// The level of the log, if this program does not know it.
+    unknown: Option<u16>,
+}
+
+impl Machine {
+    /// The level by which the next entry is applied. The first entry of a cluster states the level
+    /// that it began with.
+    pub fn level(&self) -> Level {
+        if self.applied == Slot::default() {
+            Level::FIRST
+        } else {
+            self.level
+        }
+    }
+
+    /// The level by which the next entry would have to be applied, if this program does not know it.
+    /// Then the machine must get no further entry.
+    pub const fn unknown_level(&self) -> Option<u16> {
+        self.upgrade.unknown
+    }
+
+    /// The level that a server's superblock must have.
+    pub(crate) fn level_to_store(&self) -> Option<Level> {
+        let level = self.upgrade.requested.max(Some(self.level()));
+        level.filter(|level| level.is_stored())
+    }
+
+    /// Whether this start of `node` has reported the level that it knows.
+    pub(crate) fn has_reported_level(&self, node: NodeId, boot: Boot) -> bool {
+        let known = self.upgrade.known.get(&node);
+        known.is_some_and(|(reported_by, _)| *reported_by == boot)
+    }
+
+    /// Whether `node` has reported that it has stored `level`.
+    pub(crate) fn has_stored_level(&self, node: NodeId, level: Level) -> bool {
+        self.upgrade.stored.get(&node) >= Some(&level.get())
+    }
+
+    /// The leader's next step towards a higher level, if any. Only reports of starts that are
+    /// running count: a server that is down may come back with an older program.
+    pub(crate) fn next_upgrade_step(
+        &self,
+        is_running: impl Fn(NodeId, Boot) -> bool,
+    ) -> Option<Notice> {
+        let mut members = self.shared.members().iter();
+        let known = members.clone().map(|member| {
+            let (boot, level) = self.upgrade.known.get(&member.node)?;
+            is_running(member.node, *boot).then_some(*level)
+        });
+        let next = Level::new(known.min()??.min(Level::LATEST.get()))?;
+        let level = next.get();
+        if next <= self.level {
+            None
+        } else if !next.is_stored() || members.all(|it| self.has_stored_level(it.node, next)) {
+            Some(Notice::Rise { level })
+        } else {
+            (self.upgrade.requested < Some(next)).then_some(Notice::Store { level })
+        }
+    }
+
+    /// Handles a command whose header cannot be read. It is a notice or garbage.
+    pub(in crate::machine) fn on_notice(&mut self, command: &[u8]) {
+        match log_codec::decode_notice(command) {
+            Some(Notice::Knows { node, boot, level }) => {
+                self.upgrade.known.insert(node, (boot, level));
+                // That server may have missed the request, in a restart or behind a snapshot.
+                self.upgrade.requested = None;
+            }
+            Some(Notice::Store { level }) => self.upgrade.requested = Level::new(level),
+            Some(Notice::Stored { node, level }) => {
+                self.upgrade.stored.insert(node, level);
+            }
+            Some(Notice::Rise { level }) => self.raise_level(level),
+            None => {}
+        }
+    }
+
+    fn raise_level(&mut self, number: u16) {
+        match Level::new(number) {
+            Some(level) => {
+                let had_groups = self.remembers_searches();
+                self.level = self.level.max(level);
+                self.regroup_work();
+                if !had_groups && self.remembers_searches() {
+                    self.defer_all_workers();
+                }
+            }
+            None if number > Level::LATEST.get() => self.upgrade.unknown = Some(number),
+            None => {}
+        }
+    }
+
+    /// Handles the note of a leader's first entry. That of the first leader founds the cluster.
+    pub(in crate::machine) fn on_start_note(&mut self, note: &[u8]) {
+        match log_codec::decode_start_note(note) {
+            Ok((floor, level)) if self.fence_floor == Fence::default() => {
+                (self.fence_floor, self.level) = (floor, Level::FIRST);
+                self.raise_level(level);
+            }
+            Ok((_, level)) if level <= self.level.get() => {}
+            // The program of the present level cannot read a note with a higher one, and counts it.
+            Ok(_) | Err(_) => self.unreadable += 1,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,126 @@
+//! How much work one entry of the log may do. The next entries do the rest, so that no entry holds
+//! up the server (rule 42).
+
+/// The work that the present entry may still do.
+#[derive(Clone, Copy, Debug, Default)]
+pub(in crate::machine) struct WorkBudget {
+    /// Keys that may be freed or granted.
+    keys: usize,
+    /// Keys of expired claims that may be removed because they block the entry's commands.
+    overdue: usize,
+    /// Waits that searches for deadlocks may follow.
+    visits: usize,
+    /// Channels that searches for waiting workers may pass. They are counted apart from `visits`, so
+    /// that they keep no new claim out of the entry.
+    channels: usize,
+    /// What is left of the present turn's share, if zones take turns.
+    turn: Option<Share>,
+}
+
+/// The part of a budget that one turn may use.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::machine) struct Share {
+    keys: usize,
+    channels: usize,
+}
+
+impl WorkBudget {
+    pub(in crate::machine) const fn new(keys: usize, overdue: usize, visits: usize) -> Self {
+        Self {
+            keys,
+            overdue,
+            visits,
+            channels: visits,
+            turn: None,
+        }
+    }
+
+    /// The same budget with at most so many overdue keys, visits and channels.
+    pub(in crate::machine) fn at_most(
+        self,
+        overdue: usize,
+        visits: usize,
+        channels: usize,
+    ) -> Self {
+        Self {
+            overdue: self.overdue.min(overdue),
+            visits: self.visits.min(visits),
+            channels: self.channels.min(channels),
+            ..self
+        }
+    }
+
+    pub(in crate::machine) fn limit_keys(&mut self, most: usize) {
+        self.keys = self.keys.min(most);
+    }
+
+    /// An equal part of what is left for each of `turns`, rounded up.
+    pub(in crate::machine) const fn share(self, turns: usize) -> Share {
+        Share {
+            keys: self.keys.div_ceil(turns),
+            channels: self.channels.div_ceil(turns),
+        }
+    }
+
+    /// Limits the work to `share`, until [`Self::end_turn`]. The turn has its channels even if an
+    /// earlier one passed more than its own.
+    pub(in crate::machine) const fn begin_turn(&mut self, share: Share) {
+        self.turn = Some(share);
+    }
+
+    pub(in crate::machine) const fn end_turn(&mut self) {
+        self.turn = None;
+    }
+
+    pub(in crate::machine) const fn is_used_up(self) -> bool {
+        self.keys == 0 || matches!(self.turn, Some(Share { keys: 0, .. }))
+    }
+
+    pub(in crate::machine) const fn may_search(self) -> bool {
+        self.visits > 0
+    }
+
+    pub(in crate::machine) const fn may_pass_channels(self) -> bool {
+        match self.turn {
+            Some(share) => share.channels > 0,
+            None => self.channels > 0,
+        }
+    }
+
+    /// The number of keys of expired claims that may be removed.
+    pub(in crate::machine) const fn overdue(self) -> usize {
+        self.overdue
+    }
+
+    /// Lets the entry free or grant at least one key, because a command always takes effect.
+    pub(in crate::machine) fn allow_one(&mut self) {
+        self.keys = self.keys.max(1);
+    }
+
+    /// Lets the entry remove at least one expired claim.
+    pub(in crate::machine) fn allow_one_overdue(&mut self) {
+        self.overdue = self.overdue.max(1);
+    }
+
+    pub(in crate::machine) const fn spend(&mut self, keys: usize) {
+        self.keys = self.keys.saturating_sub(keys);
+        if let Some(share) = &mut self.turn {
+            share.keys = share.keys.saturating_sub(keys);
+        }
+    }
+
+    pub(in crate::machine) const fn spend_overdue(&mut self, keys: usize) {
+        self.overdue = self.overdue.saturating_sub(keys);
+    }
+
+    pub(in crate::machine) const fn spend_channels(&mut self, channels: usize) {
+        self.channels = self.channels.saturating_sub(channels);
+        if let Some(share) = &mut self.turn {
+            share.channels = share.channels.saturating_sub(channels);
+        }
+    }
+
+    pub(in crate::machine) const fn spend_visits(&mut self, visits: usize) {
+        self.visits = self.visits.saturating_sub(visits);
+    }
+}

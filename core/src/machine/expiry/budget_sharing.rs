@@ -1,0 +1,74 @@
+//! Shares an entry's budget among the zones, and between what is due and what is left over (rule 42).
+
+use crate::base::ids::{Slot, ZoneId};
+use crate::base::level::Level;
+use crate::base::limits::keys_before;
+use crate::machine::{Machine, u64_of};
+use crate::protocol::answer::Event;
+use alloc::vec::Vec;
+
+/// 2^32 divided by the golden ratio. Its multiples are spread evenly, however few of them are taken
+/// (Knuth, The Art of Computer Programming, volume 3, 6.4).
+const GOLDEN_STEP: u64 = 0x9e37_79b9;
+
+/// What gets a share of the budget.
+#[derive(Clone, Copy, Debug)]
+enum Turn {
+    Expiry(ZoneId),
+    LeftOver(ZoneId),
+}
+
+/// Which of `turns` goes first in the entry of `slot`. If the budget does not last for all, this
+/// gives each its turn soon, without a cursor in the state.
+fn first_turn(slot: Slot, turns: usize) -> usize {
+    let fraction = slot.get().wrapping_mul(GOLDEN_STEP) & u64::from(u32::MAX);
+    usize::try_from((fraction * u64_of(turns)) >> u32::BITS).unwrap_or_default()
+}
+
+impl Machine {
+    /// Does the work that comes before the commands of the entry in `slot`, and sets their budget.
+    pub(in crate::machine) fn work_before_commands(
+        &mut self,
+        slot: Slot,
+        commands: usize,
+        events: &mut Vec<Event>,
+    ) {
+        self.make_room();
+        if self.level < Level::SENDER_TIME {
+            self.work_off(events);
+            self.expire(None, events);
+        } else {
+            self.continue_recheck();
+            self.budget.limit_keys(keys_before(commands));
+            self.take_turns(slot, events);
+            // Otherwise the backlog of one zone would defer what the commands of all others cause.
+            self.make_room();
+        }
+    }
+
+    /// Gives equal shares to all that have work, and again with what they leave.
+    fn take_turns(&mut self, slot: Slot, events: &mut Vec<Event>) {
+        while !self.budget.is_used_up() {
+            let mut turns: Vec<Turn> = self.zones_due().map(Turn::Expiry).collect();
+            if self.budget.may_pass_channels() {
+                turns.extend(self.work.zones().map(Turn::LeftOver));
+            }
+            if turns.is_empty() {
+                return;
+            }
+            let (share, first) = (
+                self.budget.share(turns.len()),
+                first_turn(slot, turns.len()),
+            );
+            turns.rotate_left(first);
+            for turn in turns {
+                self.budget.begin_turn(share);
+                match turn {
+                    Turn::Expiry(zone) => self.expire(Some(zone), events),
+                    Turn::LeftOver(zone) => self.work_off_in(zone, events),
+                }
+                self.budget.end_turn();
+            }
+        }
+    }
+}

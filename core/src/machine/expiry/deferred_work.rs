@@ -1,0 +1,94 @@
+//! The work that earlier entries had no room for (rule 42).
+
+use crate::base::ids::ZoneId;
+use crate::base::level::Level;
+use crate::machine::Machine;
+use crate::machine::store::records::Work;
+use crate::protocol::answer::Event;
+use alloc::collections::{BTreeMap, VecDeque};
+use alloc::vec::Vec;
+
+/// A list of work for each zone that has some. Below [`Level::SENDER_TIME`], and while a snapshot is
+/// read, the list of the default zone has the work of all.
+#[derive(Debug, Default)]
+pub(in crate::machine) struct LeftOver(BTreeMap<ZoneId, VecDeque<Work>>);
+
+impl LeftOver {
+    pub(in crate::machine) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub(in crate::machine) fn len(&self) -> usize {
+        self.0.values().map(VecDeque::len).sum()
+    }
+
+    pub(in crate::machine) fn iter(&self) -> impl Iterator<Item = &Work> {
+        self.0.values().flatten()
+    }
+
+    pub(in crate::machine) fn zones(&self) -> impl Iterator<Item = ZoneId> {
+        self.0.keys().copied()
+    }
+
+    pub(in crate::machine) fn has(&self, zone: ZoneId) -> bool {
+        self.0.contains_key(&zone)
+    }
+
+    pub(in crate::machine) fn push(&mut self, zone: ZoneId, work: Work) {
+        self.0.entry(zone).or_default().push_back(work);
+    }
+
+    pub(in crate::machine) fn pop(&mut self, zone: ZoneId) -> Option<Work> {
+        let list = self.0.get_mut(&zone)?;
+        let work = list.pop_front();
+        if list.is_empty() {
+            self.0.remove(&zone);
+        }
+        work
+    }
+}
+
+impl Machine {
+    /// Leaves work to a later turn or entry.
+    pub(in crate::machine) fn leave_over(&mut self, work: Work) {
+        let zone = match work {
+            _ if self.level < Level::SENDER_TIME => ZoneId::default(),
+            Work::Queue(at) => self.locks.at(self.queues.at(at).lock).zone,
+            Work::Session(at) => self.sessions.at(at).zone,
+            Work::Review((zone, _)) => zone,
+        };
+        self.work.push(zone, work);
+    }
+
+    /// Moves the work to the lists that the level has. It keeps its order.
+    pub(in crate::machine) fn regroup_work(&mut self) {
+        let all = core::mem::take(&mut self.work);
+        all.iter().for_each(|work| self.leave_over(*work));
+    }
+
+    /// Does the work of all lists, as far as the budget allows.
+    pub(in crate::machine) fn work_off(&mut self, events: &mut Vec<Event>) {
+        for zone in self.work.zones().collect::<Vec<_>>() {
+            self.work_off_in(zone, events);
+        }
+    }
+
+    /// Does the work of one list, in order. It stops when no channel may be passed: workers that
+    /// can't search would be deferred again and again, and leave no room for what is due.
+    pub(in crate::machine) fn work_off_in(&mut self, zone: ZoneId, events: &mut Vec<Event>) {
+        while !self.budget.is_used_up()
+            && self.budget.may_pass_channels()
+            && let Some(work) = self.work.pop(zone)
+        {
+            match work {
+                Work::Session(session) => self.strip(session, events),
+                Work::Queue(queue) => self.resume(queue, events),
+                Work::Review(limit) => self.continue_review(limit, events),
+            }
+            // A queue may have nothing to serve any more, and still takes time.
+            if self.level >= Level::SENDER_TIME {
+                self.budget.spend_channels(1);
+            }
+        }
+    }
+}

@@ -1,0 +1,171 @@
+//! Checks every invariant of the state, for the simulator and for tests. A snapshot is accepted
+//! only if it keeps those that its bytes could break. A checksum proves that the bytes are what was
+//! written, but not that a machine wrote them.
+
+use crate::base::ids::{Fence, Version};
+use crate::base::time::ClusterTime;
+use crate::machine::store::records::{Outcome, Work};
+use crate::machine::{Machine, Origin, u64_of};
+
+mod claims;
+mod derived;
+mod limits_and_items;
+mod users;
+
+/// A broken invariant.
+#[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
+#[error("broken: {0}")]
+pub struct Violation(pub &'static str);
+
+pub(in crate::machine) type Checked = Result<(), Violation>;
+
+pub(in crate::machine) fn must(holds: bool, invariant: &'static str) -> Checked {
+    if holds {
+        Ok(())
+    } else {
+        Err(Violation(invariant))
+    }
+}
+
+impl Machine {
+    /// Checks every invariant. It walks the whole state.
+    pub fn audit(&self) -> Result<(), Violation> {
+        self.audit_restored()?;
+        self.audit_indirect_waits()
+    }
+
+    /// Checks what holds after any snapshot that is accepted. That is all but one invariant: to find
+    /// a worker that waits without a reason, a restore would have to search all channels for each.
+    pub fn audit_restored(&self) -> Result<(), Violation> {
+        self.audit_told()?;
+        self.audit_made()
+    }
+
+    /// Checks what the log alone decides and a snapshot contains, since the bytes of a snapshot may
+    /// state something impossible.
+    pub(in crate::machine) fn audit_told(&self) -> Result<(), Violation> {
+        self.audit_locks()?;
+        self.audit_grants()?;
+        self.audit_sessions()?;
+        self.audit_tickets()?;
+        self.audit_requests()?;
+        self.audit_metadata()?;
+        self.audit_users()?;
+        self.audit_items()?;
+        self.audit_managed_locks()?;
+        self.audit_work()
+    }
+
+    fn audit_metadata(&self) -> Checked {
+        for (_, card) in self.metadata.iter() {
+            must(
+                card.version < Origin::after(self.applied).version(),
+                "what is written was written by an applied slot",
+            )?;
+            must(
+                card.is_blank() == (card.version == Version::default()),
+                "what is written has a version, and nothing else",
+            )?;
+            must(
+                !card.is_blank() || card.gate > Fence::default(),
+                "a lock without data and gate has no record for them",
+            )?;
+            let given = self.zones.get(&card.zone).map(|zone| zone.fence);
+            let is_in_a_name = card.fence > Fence::default();
+            must(
+                Some(card.fence.max(card.gate)) <= given
+                    && !(is_in_a_name && card.value.is_empty()),
+                "a value is written under a fence that was given, and none else passes the gate",
+            )?;
+        }
+        Ok(())
+    }
+
+    fn audit_sessions(&self) -> Checked {
+        for (_, session) in self.sessions.iter() {
+            must(
+                session.id < self.session_id(Origin::after(self.applied)),
+                "a session was made by an applied slot",
+            )?;
+            for grant in self.grants_of(session) {
+                must(
+                    session.zone == grant.zone,
+                    "a session holds in its own zone",
+                )?;
+            }
+            let connections = session.connections.as_ref();
+            must(
+                connections.is_none_or(|connections| connections.end() == session.deadline),
+                "a session lives as long as a server holds it up",
+            )?;
+            let numbers = session.answers.is_sorted_by(|a, b| a.seq < b.seq);
+            must(numbers, "a session's answers stand by number")?;
+            let window = u64_of(session.answers.len());
+            must(
+                window <= self.limits.session_window,
+                "a session's answers are bounded",
+            )?;
+            let first = session.answers.first();
+            must(
+                first.is_none_or(|first| first.seq > session.done_through),
+                "what a client confirmed is forgotten",
+            )?;
+        }
+        Ok(())
+    }
+
+    fn audit_requests(&self) -> Checked {
+        let mut bound = 0;
+        for (_, request) in self.requests.iter() {
+            let open_end = match &request.outcome {
+                Outcome::Open => return Err(Violation("a request is decided at once")),
+                Outcome::Granted { .. } => request.forget_at == ClusterTime::MAX,
+                Outcome::Waits(_) => true,
+                Outcome::Released { .. } | Outcome::Said(_) => false,
+            };
+            bound += usize::from(open_end);
+            must(
+                open_end == (request.forget_at == ClusterTime::MAX),
+                "an answer is forgotten in time, but not while its grant or ticket lives",
+            )?;
+        }
+        let by_grant = self.grants.iter().filter_map(|(_, grant)| {
+            let request = self.requests.at(grant.request?);
+            let told =
+                matches!(request.outcome, Outcome::Granted { fence, .. } if fence == grant.fence);
+            Some(told && request.forget_at == ClusterTime::MAX && request.zone == grant.zone)
+        });
+        let by_ticket = self.tickets.iter().filter_map(|(at, ticket)| {
+            let request = self.requests.at(ticket.request()?);
+            let told = matches!(request.outcome, Outcome::Waits(waits) if waits == at);
+            Some(told && request.zone == ticket.zone)
+        });
+        let mut named = 0;
+        for told in by_grant.chain(by_ticket) {
+            must(
+                told,
+                "a grant or ticket is what its request was answered with",
+            )?;
+            named += 1;
+        }
+        must(
+            bound == named,
+            "a live grant's answer has no time to be forgotten",
+        )
+    }
+
+    fn audit_work(&self) -> Checked {
+        let sessions = self.sessions.iter();
+        let over = sessions.filter(|(_, it)| it.ending.is_some()).count();
+        let working = self.work.iter().filter(|it| matches!(it, Work::Session(_)));
+        must(
+            working.count() == over,
+            "a session that is over is being worked on",
+        )?;
+        let queues = self.queues.iter().filter(|(_, it)| it.in_work).count();
+        must(
+            queues + over + self.reviews.len() == self.work.len(),
+            "a line that can be served is being worked on",
+        )
+    }
+}

@@ -1,0 +1,90 @@
+//! Invariants of derived data: indexes, rings, lists, timers and counts. Only a bug in this program
+//! can break them, so they are not checked for a machine that was just built from a snapshot.
+
+use super::{Checked, must};
+use crate::base::ids::Fence;
+use crate::machine::Machine;
+use crate::machine::store::Tabled;
+use crate::machine::store::records::Hold;
+
+impl Machine {
+    pub(super) fn audit_made(&self) -> Checked {
+        must(self.locks.is_sound(|_| false), "a lock is found by its key")?;
+        self.grants.audit()?;
+        self.queues.audit(&self.tickets)?;
+        self.tickets.audit()?;
+        self.sessions.audit()?;
+        self.requests.audit()?;
+        self.metadata.audit()?;
+        self.rules.audit()?;
+        self.items.audit()?;
+        self.audit_workers()?;
+        self.audit_rings()?;
+        self.audit_queues()?;
+        self.audit_user_counts()
+    }
+
+    fn audit_rings(&self) -> Checked {
+        let mut held = 0;
+        for (at, lock) in self.locks.iter() {
+            let mut fence = Fence::default();
+            for (grant, hold) in self.grants.holders(lock) {
+                must(hold.lock == at, "a holder holds the lock that lists it")?;
+                must(
+                    grant.fence > fence,
+                    "holders stand in the order of their fences",
+                )?;
+                fence = grant.fence;
+                held += 1;
+            }
+        }
+        must(
+            held == Hold::table(self).len(),
+            "locks list all that is held",
+        )?;
+        held = 0;
+        for (at, grant) in self.grants.iter() {
+            for (_, hold) in self.grants.holds_of(grant) {
+                must(hold.grant == at, "a grant's hold is its own")?;
+                held += 1;
+            }
+        }
+        must(
+            held == Hold::table(self).len(),
+            "grants list all that is held",
+        )?;
+        self.audit_session_rings()
+    }
+
+    fn audit_session_rings(&self) -> Checked {
+        let mut listed = 0;
+        for (at, session) in self.sessions.iter() {
+            let mut fence = Fence::default();
+            for grant in self.grants_of(session) {
+                must(grant.session() == Some(at), "a session's grant is its own")?;
+                must(grant.fence > fence, "a session's grants stand by fence")?;
+                fence = grant.fence;
+                listed += 1;
+            }
+        }
+        let owned = self.grants.iter();
+        let owned = owned.filter(|(_, grant)| grant.session().is_some());
+        must(owned.count() == listed, "a session lists all its grants")
+    }
+
+    fn audit_queues(&self) -> Checked {
+        let mut listed = 0;
+        for (_, queue) in self.queues.iter() {
+            let queue_keys = self.entries_in(queue).map(|(ticket, _)| ticket.queue_key());
+            must(
+                queue_keys.is_sorted(),
+                "tickets stand in the order of their turns",
+            )?;
+            listed += self.entries_in(queue).count();
+        }
+        must(
+            listed == self.queues.entries().len(),
+            "wait queues list all entries",
+        )
+    }
+}

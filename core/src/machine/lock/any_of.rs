@@ -1,0 +1,165 @@
+//! Claims for any of several locks, which get the first free one (rule 44).
+//!
+//! Such a claim waits in the queue of each of its locks and holds back the claims behind it, as any
+//! claim does. Once it can get one of the locks, it leaves the other queues and continues as a
+//! claim for that lock. If its client does not answer the offer in time, it waits for all locks
+//! again once the client is there. It waits for no particular holder, so it is never part of a
+//! deadlock.
+//!
+//! The client names the lock to begin with, because the log draws no random numbers. Permits cannot
+//! be claimed in this way, since a lock with another capacity would end the whole claim.
+
+use super::grant::Wanted;
+use crate::base::ids::ZoneId;
+use crate::collections::table::Ref;
+use crate::machine::Machine;
+use crate::machine::store::queue_key::QueueKey;
+use crate::machine::store::records::{Lock, QueueEntry, Ticket, TicketAction};
+use crate::machine::view::history::What;
+use crate::protocol::answer::Refusal;
+use crate::protocol::command::Acquire;
+use crate::protocol::lock_set::{Part, Parts};
+use alloc::borrow::Cow;
+use alloc::vec::Vec;
+use core::mem::take;
+
+impl Ticket {
+    fn want_any(&mut self, wants: bool) {
+        if let TicketAction::Take(options) = &mut self.action {
+            options.any = wants;
+        }
+    }
+}
+
+impl Machine {
+    /// A claim for any of several locks, without those whose taints it does not tolerate, and those
+    /// for which its user has too many locks. If only one lock is left, it becomes a normal claim,
+    /// which can be part of a deadlock. Other claims are returned unchanged.
+    pub(in crate::machine) fn choice_of<'a>(
+        &self,
+        (zone, user): (ZoneId, &[u8]),
+        acquire: &'a Acquire,
+    ) -> Result<Cow<'a, Acquire>, Refusal> {
+        let Some(from) = acquire.any else {
+            return Ok(Cow::Borrowed(acquire));
+        };
+        let allowance = self.allowance(zone, user);
+        let check = |parts: &Parts| {
+            self.check_taints(zone, parts, &acquire.tolerates)?;
+            allowance.as_ref().map_or(Ok(()), |of| of.check(parts, 1))
+        };
+        let mut choice = acquire.clone();
+        if let Err(refusal) = check(&acquire.parts) {
+            let one = |part: &Part| Parts::one(part.key.clone(), part.mode);
+            let is_open = |part: &&Part| check(&one(part)).is_ok();
+            let open = acquire.parts.iter().filter(is_open).cloned();
+            choice.parts = Parts::new(open.collect()).map_err(|_| refusal)?;
+            // The index of the first lock to try counts all locks that the client named.
+            let from = usize::from(from) % acquire.parts.count();
+            let before = acquire.parts.iter().take(from).filter(is_open).count();
+            choice.any = u8::try_from(before).ok();
+        }
+        if choice.parts.count() == 1 {
+            choice.any = None;
+        }
+        Ok(Cow::Owned(choice))
+    }
+
+    /// The first lock that a claim for any can get at once, in its own order.
+    pub(in crate::machine) fn first_free(
+        &self,
+        queue_key: QueueKey,
+        acquire: &Acquire,
+        found: &[Option<Ref<Lock>>],
+    ) -> Option<Parts> {
+        let (count, from) = (found.len(), usize::from(acquire.any?));
+        let parts: Vec<(&Part, &Option<Ref<Lock>>)> = acquire.parts.iter().zip(found).collect();
+        let mut round = parts.iter().cycle().skip(from % count).take(count);
+        let free = round.find(|(part, lock)| {
+            lock.is_none_or(|lock| self.is_first(queue_key, Wanted::new(lock, part.mode)))
+        });
+        free.map(|(part, _)| Parts::one(part.key.clone(), part.mode))
+    }
+
+    /// Lets a claim for any leave all queues except that of the first lock that it can get.
+    pub(in crate::machine) fn choose(&mut self, at: Ref<Ticket>) {
+        let ticket = self.tickets.at(at);
+        if ticket.wants_any() {
+            let queue_key = ticket.queue_key();
+            let is_free = |wanted: &Wanted| self.is_first(queue_key, *wanted);
+            let Some(free) = self.wanted_by(ticket).find(is_free) else {
+                panic!("a claim for any is served when one of its locks is free");
+            };
+            self.settle_for(at, free.lock);
+        }
+    }
+
+    /// Lets a claim for any wait for one of its locks only. The caller must then call
+    /// [`Self::wake`].
+    pub(in crate::machine) fn settle_for(&mut self, at: Ref<Ticket>, lock: Ref<Lock>) {
+        self.note_entries(at, What::Left, |other| other != lock);
+        let ticket = self.tickets.at(at);
+        let zone = ticket.zone;
+        let others = ticket.callers.is_some().then(|| {
+            let chosen = &*self.locks.at(lock).key;
+            let parts = self.parts_wanted(ticket);
+            let others = parts.iter().filter(|part| part.key.as_bytes() != chosen);
+            others.cloned().collect()
+        });
+        let entries = self.queues.entries_of(ticket);
+        let is_of = |entry: &QueueEntry| self.queues.at(entry.queue).lock == lock;
+        let entries: Vec<(Ref<QueueEntry>, bool)> =
+            entries.map(|(at, entry)| (at, is_of(entry))).collect();
+        for (entry, is_kept) in entries {
+            if is_kept {
+                self.queues.link(entry, None);
+                self.tickets
+                    .change(at, |ticket| ticket.entries = Some(entry));
+            } else {
+                self.give_up(entry, false, zone);
+            }
+        }
+        self.tickets.change(at, |ticket| ticket.want_any(false));
+        if let Some(callers) = self.tickets.callers_mut(at) {
+            callers.others = others.unwrap_or_default();
+        }
+    }
+
+    /// Returns a claim for any to the queues of its other locks, because the offer of one was not
+    /// answered. It skips locks that are shared in another way by then, and those for which the
+    /// zone has no room. The caller must then call [`Self::wake`].
+    pub(in crate::machine) fn wait_for_others(&mut self, at: Ref<Ticket>) {
+        let zone = self.tickets.at(at).zone;
+        let callers = self.tickets.callers_mut(at).as_mut();
+        let others = callers.map_or_else(Vec::new, |callers| take(&mut callers.others));
+        let before = self.queues.entries_of(self.tickets.at(at));
+        let mut entries: Vec<Ref<QueueEntry>> = before.map(|(at, _)| at).collect();
+        let kept = entries.len();
+        for part in others {
+            let found = self.locks.named(zone, part.key.as_bytes());
+            let is_open = found.is_none_or(|lock| self.check_sharing(lock, part.mode).is_ok());
+            if is_open && self.exceeded(zone, 1, false).is_none() {
+                let lock = self.lock_for(zone, found, &part);
+                entries.push(self.stand(at, Wanted::new(lock, part.mode), None));
+            }
+        }
+        if entries.len() == kept {
+            return;
+        }
+        let lock_at = |at: Ref<QueueEntry>| self.queues.at(self.queues.entry(at).queue).lock;
+        let queues_again: Vec<Ref<Lock>> =
+            entries.iter().skip(kept).map(|at| lock_at(*at)).collect();
+        let key = |at: &Ref<QueueEntry>| &self.locks.at(lock_at(*at)).key;
+        entries.sort_by(|one, other| key(one).cmp(key(other)));
+        let mut next = None;
+        for entry in entries.into_iter().rev() {
+            self.queues.link(entry, next);
+            next = Some(entry);
+        }
+        self.tickets.change(at, |ticket| {
+            ticket.entries = next;
+            ticket.want_any(true);
+        });
+        self.note_entries(at, What::Waits, |lock| queues_again.contains(&lock));
+    }
+}

@@ -1,0 +1,306 @@
+//! Conversions: change the mode or the number of permits of locks that a grant holds.
+//!
+//! If the grant gets less, or as much, it is changed in place. If it gets more, it ends and a new
+//! one begins, with a new fence. Otherwise a store that refuses lower fences than it has seen could
+//! not accept the writes of a holder that became exclusive, and refuse those of the shared holder
+//! that it waited for. A conversion that has to wait goes before all claims that hold nothing (the
+//! conversion queue of the VMS lock manager: Snaman and Thiel, The VAX/VMS Distributed Lock
+//! Manager, Digital Technical Journal 5, 1987).
+//!
+//! If two holders of a shared lock both want it exclusively, each would wait for the other forever.
+//! The second conversion is refused.
+
+use super::deadlock::NewClaim;
+use super::grant::{GrantTerms, Wanted};
+use crate::base::ids::ZoneId;
+use crate::collections::table::Ref;
+use crate::config::Access;
+use crate::machine::delivery::dedup::RequestSource;
+use crate::machine::store::holder_counts::{PackedMode, compatible, covers};
+use crate::machine::store::queue_key::QueueKey;
+use crate::machine::store::records::{
+    Grant, GrantOptions, Outcome, QueueEntry, Request, Session, Ticket, TicketAction, WaitQueue,
+};
+use crate::machine::view::history::What;
+use crate::machine::{Machine, Origin};
+use crate::protocol::answer::{Answer, Blocker, Event, Refusal};
+use crate::protocol::command::Convert;
+use alloc::vec::Vec;
+
+/// How many waiting conversions are searched for the one to show in a refusal.
+const CONVERTING_SOUGHT_MAX: usize = 64;
+
+/// How a conversion continues.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(in crate::machine) enum ConversionStep {
+    /// The grant gets less, or as much, and keeps its fence.
+    Less,
+    /// The grant gets more at once.
+    More,
+    Waits,
+}
+
+impl Machine {
+    /// Converts a grant, or queues the conversion.
+    pub(in crate::machine) fn convert(
+        &mut self,
+        (origin, zone): (Origin, ZoneId),
+        convert: &Convert,
+        from: RequestSource,
+        events: &mut Vec<Event>,
+    ) -> Result<(Answer, Option<Outcome>), Refusal> {
+        self.look(zone, &convert.parts, events);
+        self.forget_dead_conversion(zone, convert, events);
+        let queue_key = QueueKey::of_conversion(self.stamp, origin.ticket());
+        let mut visits = self.limits.deadlock_visits;
+        let judged = self.plan_conversion((zone, convert), queue_key, from.session(), &mut visits);
+        self.spend_visits(visits);
+        let (grant, changes, course) = judged?;
+        Ok(match course {
+            ConversionStep::Less => (self.lessen(grant, &changes, events), None),
+            ConversionStep::More => {
+                let grant = self.replace(grant, &changes, from.request(), events);
+                let granted = self.granted(grant, self.parts_held(grant));
+                self.budget.allow_one();
+                self.wake(false, events);
+                granted
+            }
+            ConversionStep::Waits => {
+                let (ticket, action) = ((origin.ticket(), zone), TicketAction::Convert(grant));
+                self.enqueue(&changes, ticket, convert.wait_ms, action, from)
+            }
+        })
+    }
+
+    /// Decides how a conversion continues, without changing anything. Returns the grant and its
+    /// changes.
+    pub(in crate::machine) fn plan_conversion(
+        &self,
+        (zone, convert): (ZoneId, &Convert),
+        queue_key: QueueKey,
+        session: Option<Ref<Session>>,
+        visits: &mut usize,
+    ) -> Result<(Ref<Grant>, Vec<Wanted>, ConversionStep), Refusal> {
+        let (grant, changes) = self.changes(zone, convert)?;
+        if changes.iter().all(Wanted::is_covered) {
+            return Ok((grant, changes, ConversionStep::Less));
+        }
+        if self.grants.at(grant).revoked_until().is_some() {
+            return Err(Refusal::Revoked);
+        }
+        if self.shared.access(zone) == Access::Frozen {
+            return Err(Refusal::ZoneClosed);
+        }
+        if changes.iter().all(|it| self.is_first(queue_key, *it)) {
+            return Ok((grant, changes, ConversionStep::More));
+        }
+        if convert.wait_ms == 0 {
+            let by = self.blockers(queue_key, Some(grant), changes.iter().copied());
+            return Err(Refusal::Held { by });
+        }
+        if let Some(by) = changes.iter().find_map(|wanted| self.waits_for_it(*wanted)) {
+            return Err(Refusal::UpgradeDeadlock { by });
+        }
+        if let Some(what) = self.exceeded(zone, changes.len(), false) {
+            return Err(Refusal::Quota { what });
+        }
+        let new_claim = NewClaim {
+            queue_key,
+            session,
+            name: self.holder_name(self.grants.at(grant)),
+            wanted: &changes,
+            reentrant: false,
+            converts: Some(grant),
+        };
+        self.refuse_deadlock(new_claim, visits)?;
+        Ok((grant, changes, ConversionStep::Waits))
+    }
+
+    /// Ends an earlier conversion of the same grant whose wait is over, so that it does not block
+    /// this one.
+    fn forget_dead_conversion(&mut self, zone: ZoneId, convert: &Convert, events: &mut Vec<Event>) {
+        let grant = self.living_grant(zone, &convert.parts.first().key, convert.fence);
+        let ticket = grant.ok().and_then(|at| self.tickets.conversion_of(at));
+        if let Some(dead) = ticket.filter(|at| !self.is_ticket_alive(self.tickets.at(*at))) {
+            self.fail(dead, events);
+            self.wake(true, events);
+        }
+    }
+
+    /// The grant, and its changed locks in the order of keys.
+    fn changes(
+        &self,
+        zone: ZoneId,
+        convert: &Convert,
+    ) -> Result<(Ref<Grant>, Vec<Wanted>), Refusal> {
+        let grant = self.living_grant(zone, &convert.parts.first().key, convert.fence)?;
+        if self.is_being_converted(grant) {
+            return Err(Refusal::Converting);
+        }
+        let entered = self.grants.at(grant).entered.into();
+        if entered > 1 {
+            return Err(Refusal::Entered { entered });
+        }
+        let mut changes = Vec::with_capacity(convert.parts.count());
+        for part in convert.parts.iter() {
+            let lock = self.locks.named(zone, part.key.as_bytes());
+            let lock = lock.ok_or(Refusal::NotHeld)?;
+            let old = self.grants.packed_mode_of(grant, lock);
+            let old = old.ok_or(Refusal::NotHeld)?;
+            self.check_sharing(lock, part.mode)?;
+            changes.push(Wanted {
+                lock,
+                packed_mode: PackedMode::of(part.mode),
+                old: Some(old),
+            });
+        }
+        changes.retain(|wanted| Some(wanted.packed_mode) != wanted.old);
+        Ok((grant, changes))
+    }
+
+    pub(in crate::machine) fn is_being_converted(&self, grant: Ref<Grant>) -> bool {
+        let ticket = self.tickets.conversion_of(grant);
+        ticket.is_some_and(|at| self.is_ticket_alive(self.tickets.at(at)))
+    }
+
+    /// Reduces a grant in place, and serves the claims that fit then.
+    fn lessen(&mut self, at: Ref<Grant>, changes: &[Wanted], events: &mut Vec<Event>) -> Answer {
+        let is_changed = |lock| changes.iter().any(|wanted| wanted.lock == lock);
+        let mut next = self.grants.at(at).holds;
+        while let Some(hold_at) = next {
+            let hold = self.grants.hold(hold_at);
+            let lock = hold.lock;
+            next = hold.next;
+            if let Some(change) = changes.iter().find(|wanted| wanted.lock == lock) {
+                self.grants
+                    .set_mode(hold_at, change.packed_mode, &mut self.locks);
+                self.woken.push_back(lock);
+            }
+        }
+        self.note_some(at, What::Converted, None, is_changed);
+        self.budget.allow_one();
+        self.wake(false, events);
+        let fence = self.grants.at(at).fence;
+        Answer::Converted { fence }
+    }
+
+    /// Ends a grant and makes a new one that has more, for the rest of the old one's life. The
+    /// caller must then call [`Self::wake`].
+    pub(in crate::machine) fn replace(
+        &mut self,
+        old: Ref<Grant>,
+        changes: &[Wanted],
+        request: Option<Ref<Request>>,
+        events: &mut Vec<Event>,
+    ) -> Ref<Grant> {
+        let grant = self.grants.at(old);
+        let wanted = self.grants.holds_of(grant).map(|(_, hold)| {
+            let change = changes.iter().find(|wanted| wanted.lock == hold.lock);
+            Wanted {
+                lock: hold.lock,
+                packed_mode: change.map_or(hold.packed_mode, |wanted| wanted.packed_mode),
+                old: None,
+            }
+        });
+        let wanted: Vec<Wanted> = wanted.collect();
+        let terms = GrantTerms {
+            zone: grant.zone,
+            options: GrantOptions {
+                life: grant.life(),
+                holder: grant.holder.clone(),
+                reentrant: grant.entered > 0,
+                delay_ms: grant.delay_ms,
+                user: grant.user,
+                ..GrantOptions::plain()
+            },
+            deadline: Some(grant.deadline()),
+            session: grant.session(),
+            request,
+            told: Vec::new(), // it was told of the old grant
+            is_reserved: true,
+        };
+        self.note_grant(old, What::Replaced, None);
+        self.end(old, events);
+        self.grant(&wanted, terms)
+    }
+
+    /// The waiting conversion that needs what this new one holds. The new one would have to wait
+    /// behind it and keep that.
+    fn waits_for_it(&self, wanted: Wanted) -> Option<Vec<Blocker>> {
+        let (lock, old) = (self.locks.at(wanted.lock), wanted.old?);
+        let queue = self.queues.at(lock.queue?);
+        let front = self.queues.entry(self.front_converting(queue)?);
+        if let Some(n) = old.permits() {
+            let is_stuck = self.is_stuck(front, n.into());
+            return is_stuck.then(|| self.converter(front));
+        }
+        if !queue.conversions.waits_for(old) {
+            return None;
+        }
+        let waits = self.entries_from(self.front_converting(queue));
+        let waits = waits.take(CONVERTING_SOUGHT_MAX).map(|(_, entry)| entry);
+        let mut waits = waits.take_while(|entry| entry.old.is_some());
+        let conflict = waits.find(|entry| !compatible(entry.packed_mode, old));
+        Some(self.converter(conflict.unwrap_or(front)))
+    }
+
+    /// The first waiting conversion in a queue, except those that are being offered their locks.
+    fn front_converting(&self, queue: &WaitQueue) -> Option<Ref<QueueEntry>> {
+        let front = self.queues.front(queue);
+        front.filter(|at| self.queues.entry(*at).old.is_some())
+    }
+
+    /// Whether the first waiting conversion could never get its permits. It cannot if they are not
+    /// free even after all holders are gone except those that convert behind it and one more with
+    /// `more` permits.
+    fn is_stuck(&self, front: &QueueEntry, more: u64) -> bool {
+        let queue = self.queues.at(front.queue);
+        let capacity = self.locks.capacity(self.locks.at(queue.lock));
+        let of = |packed_mode: PackedMode| packed_mode.permits().map(u64::from);
+        let known = of(front.packed_mode)
+            .zip(front.old.and_then(of))
+            .zip(capacity);
+        known.is_some_and(|((n, own), capacity)| {
+            n > own && n + queue.conversions.kept_beside(own) + more > u64::from(capacity)
+        })
+    }
+
+    /// The claim behind a conversion that is first in a queue but can only get its permits after
+    /// that claim. This happens when it became the first, or when the lock's capacity was reduced.
+    /// It names one claim, since a search for all would walk the queue.
+    pub(in crate::machine) fn stuck_in_front(&self, ticket: &Ticket) -> Option<Vec<Blocker>> {
+        ticket.converts()?;
+        self.queues.entries_of(ticket).find_map(|(at, entry)| {
+            let queue = self.queues.at(entry.queue);
+            if self.queues.front(queue) != Some(at) || !self.is_stuck(entry, 0) {
+                return None;
+            }
+            let behind = self.queues.behind(at);
+            let behind = behind.map(|at| self.queues.entry(at));
+            let behind = behind.filter(|entry| entry.old.is_some());
+            Some(self.converter(behind.unwrap_or(entry)))
+        })
+    }
+
+    /// A claim that converts, described by the grant that it has.
+    fn converter(&self, entry: &QueueEntry) -> Vec<Blocker> {
+        let lock = self.queues.at(entry.queue).lock;
+        let held = self.tickets.at(entry.ticket).converts().zip(entry.old);
+        let shown = held.map(|(at, old)| self.shown_holder(self.grants.at(at), lock, old));
+        shown.into_iter().collect()
+    }
+}
+
+impl Wanted {
+    /// Whether the old mode or permits already include the new ones.
+    fn is_covered(&self) -> bool {
+        let Some(old) = self.old else {
+            return false;
+        };
+        match (old.permits(), self.packed_mode.permits()) {
+            (Some(old), Some(new)) => new <= old,
+            (None, None) => covers(old, self.packed_mode),
+            (Some(_), None) | (None, Some(_)) => false,
+        }
+    }
+}

@@ -1,0 +1,139 @@
+//! Takes a grant from its holder for an operator, or ends a session with all that it has (rule 16).
+//!
+//! Unless the holder gets time (`machine/lock/revoke.rs`), the grant ends at once although the holder
+//! may still rely on it. From then on only the fence protects the data. The holder learns of the
+//! loss from its next renewal or keep-alive.
+//!
+//! The command names the fence that the operator saw, so it cannot hit a later holder. A session
+//! remembers what was taken from it for as long as it lives, because any number of answers may be
+//! lost. A session is ended by its id, which is never reused. The client's next session may have
+//! the same identifier.
+
+use super::grant::millis;
+use crate::base::ids::{SessionId, ZoneId};
+use crate::base::limits::{BLOCKERS_SHOWN_MAX, BLOCKERS_SOUGHT_MAX, KILLED_TOLD_MAX};
+use crate::base::time::ClusterTime;
+use crate::collections::table::Ref;
+use crate::machine::Machine;
+use crate::machine::store::records::{Ending, Grant, Lock};
+use crate::protocol::answer::{Answer, Blocker, Event, Loss, Refusal, Table as Limited};
+use crate::protocol::command::{Cause, Command, Force, Kill};
+use alloc::string::String;
+use alloc::vec::Vec;
+use bytes::Bytes;
+
+impl Machine {
+    /// Ends or revokes the grant that the operator saw, if it still holds.
+    pub(in crate::machine) fn force(
+        &mut self,
+        command: &Command,
+        force: &Force,
+        events: &mut Vec<Event>,
+    ) -> Result<Answer, Refusal> {
+        let zone = command.zone;
+        self.settle(zone, &force.key, events);
+        let (at, until) = self.plan_force(zone, force)?;
+        self.tell_with_keep_alives(at);
+        if let Some(until) = until {
+            return Ok(self.revoke(at, (command, force), until, events));
+        }
+        let grant = self.grants.at(at);
+        let answer = Answer::Forced {
+            fence: grant.fence,
+            holder: Bytes::copy_from_slice(self.holder_name(grant)),
+            remaining_ms: self.end_of(grant).map(|end| millis(end.since(self.stamp))),
+            hard: true,
+        };
+        self.budget.allow_one();
+        let loss = Loss::Forced(proved(command, &force.cause));
+        self.take_away(at, loss, events);
+        self.wake(false, events);
+        Ok(answer)
+    }
+
+    /// Why an operator cannot take a grant, if that is so.
+    pub(crate) fn why_not_forced(&self, zone: ZoneId, force: &Force) -> Option<Refusal> {
+        self.plan_force(zone, force).err()
+    }
+
+    /// The grant that an operator takes, and its latest end if it is revoked. Changes nothing.
+    pub(in crate::machine) fn plan_force(
+        &self,
+        zone: ZoneId,
+        force: &Force,
+    ) -> Result<(Ref<Grant>, Option<ClusterTime>), Refusal> {
+        let Ok(at) = self.living_grant(zone, &force.key, force.fence) else {
+            let lock = self.locks.get(zone, force.key.as_bytes());
+            let by = lock.map_or_else(Vec::new, |lock| self.holders_shown(lock));
+            return Err(Refusal::FenceChanged { by });
+        };
+        let until = force.after_ms.map(|after_ms| self.end_wanted(at, after_ms));
+        let until = until.transpose()?;
+        if self.has_more_taken_than_is_told(at) {
+            let what = Limited::Taken;
+            return Err(Refusal::Quota { what });
+        }
+        Ok((at, until))
+    }
+
+    /// Ends a session as if its time were over. All that it has counts as ended at once, and is
+    /// removed when entries have room.
+    pub(in crate::machine) fn kill(
+        &mut self,
+        command: &Command,
+        kill: &Kill,
+        events: &mut Vec<Event>,
+    ) -> Result<Answer, Refusal> {
+        let found = self.session_of(command.zone, kill.session);
+        let at = found.ok_or(Refusal::NoSuchSession)?;
+        let session = self.sessions.at(at);
+        let end = self.grace.effective(session.deadline);
+        let answer = Answer::Killed {
+            session: kill.session,
+            identifier: Bytes::copy_from_slice(&session.identifier),
+            remaining_ms: millis(end.since(self.stamp)),
+        };
+        let killed = &mut self.zones.entry(command.zone).or_default().killed;
+        if killed.len() >= KILLED_TOLD_MAX {
+            killed.pop_front();
+        }
+        killed.push_back(kill.session);
+        let cause = proved(command, &kill.cause);
+        self.note_kill(kill.session, &cause);
+        events.push(Event::SessionKilled {
+            session: kill.session,
+            cause,
+        });
+        self.budget.allow_one();
+        self.end_session(at, Ending::Killed, events);
+        Ok(answer)
+    }
+
+    /// Why a session does not exist: an operator ended it, or it is gone.
+    pub(in crate::machine) fn why_gone(&self, zone: ZoneId, session: SessionId) -> Refusal {
+        let zone = self.zones.get(&zone);
+        if zone.is_some_and(|zone| zone.killed.contains(&session)) {
+            Refusal::SessionKilled
+        } else {
+            Refusal::SessionGone
+        }
+    }
+
+    /// Some holders of a lock, to show in a refusal.
+    fn holders_shown(&self, lock: &Lock) -> Vec<Blocker> {
+        let holders = self.grants.holders(lock).take(BLOCKERS_SOUGHT_MAX);
+        let alive = holders.filter(|(grant, _)| self.is_alive(grant));
+        let shown = alive.take(BLOCKERS_SHOWN_MAX);
+        let shown = shown.map(|(grant, hold)| self.blocker(grant, hold, self.stamp));
+        shown.collect()
+    }
+}
+
+/// The cause with the name of the authenticated user, which takes precedence over the given name.
+pub(in crate::machine) fn proved(command: &Command, cause: &Cause) -> Cause {
+    let mut cause = cause.clone();
+    if !command.principal.is_empty() {
+        cause.by = String::from_utf8_lossy(&command.principal).into_owned();
+    }
+    cause
+}

@@ -1,0 +1,378 @@
+//! Locks, and the grants that hold them.
+
+use crate::base::ids::{Fence, ZoneId};
+use crate::base::level::Level;
+use crate::base::limits::{BLOCKERS_SHOWN_MAX, BLOCKERS_SOUGHT_MAX, HOLDER_BYTES_MAX};
+use crate::base::time::ClusterTime;
+use crate::collections::ring::RingLinks;
+use crate::collections::table::Ref;
+use crate::machine::Machine;
+use crate::machine::store::holder_counts::PackedMode;
+use crate::machine::store::queue_key::QueueKey;
+use crate::machine::store::records::{
+    Expiry, Grant, GrantOptions, GrantState, Hold, Lease, Lock, Request, Session, Ticket,
+    TicketAction, Told,
+};
+use crate::machine::view::history::What;
+use crate::protocol::answer::{self, Blocker, Event, Refusal};
+use crate::protocol::command::{CommandId, Life, Mode};
+use crate::protocol::key::{Key, is_counter};
+use crate::protocol::lock_set::Parts;
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+use bytes::Bytes;
+use core::time::Duration;
+
+/// The properties of a new grant, except its keys.
+pub(in crate::machine) struct GrantTerms {
+    pub(in crate::machine) zone: ZoneId,
+    pub(in crate::machine) options: GrantOptions,
+    /// When a lease ends. `None` starts its ttl at once.
+    pub(in crate::machine) deadline: Option<ClusterTime>,
+    /// The session of the request, if any.
+    pub(in crate::machine) session: Option<Ref<Session>>,
+    pub(in crate::machine) request: Option<Ref<Request>>,
+    /// The requests that are answered with a static grant, if its client can ask again.
+    pub(in crate::machine) told: Vec<CommandId>,
+    /// Whether the locks were already offered to the claim, or held by it. It then keeps its
+    /// permits even if the lock's capacity was reduced since.
+    pub(in crate::machine) is_reserved: bool,
+}
+
+/// One lock of a claim, with the requested mode.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::machine) struct Wanted {
+    pub(in crate::machine) lock: Ref<Lock>,
+    pub(in crate::machine) packed_mode: PackedMode,
+    /// The present mode, if a grant is being converted.
+    pub(in crate::machine) old: Option<PackedMode>,
+}
+
+impl Wanted {
+    /// A lock that a claim does not hold yet.
+    pub(in crate::machine) fn new(lock: Ref<Lock>, mode: Mode) -> Self {
+        Self {
+            lock,
+            packed_mode: PackedMode::of(mode),
+            old: None,
+        }
+    }
+}
+
+impl Machine {
+    /// The grant with this fence, if it has this key. It may be expired.
+    pub(in crate::machine) fn grant_of(
+        &self,
+        zone: ZoneId,
+        key: &[u8],
+        fence: Fence,
+    ) -> Option<Ref<Grant>> {
+        let at = self.grant_under(zone, fence)?;
+        let holds = self.grants.holds_of(self.grants.at(at));
+        let mut keys = holds.map(|(_, hold)| &*self.locks.at(hold.lock).key);
+        keys.any(|held| held == key).then_some(at)
+    }
+
+    /// Like [`Self::grant_of`], but only if the grant has not expired. Otherwise returns the refusal.
+    pub(in crate::machine) fn living_grant(
+        &self,
+        zone: ZoneId,
+        key: &Key,
+        fence: Fence,
+    ) -> Result<Ref<Grant>, Refusal> {
+        let found = self.grant_of(zone, key.as_bytes(), fence);
+        let alive = found.filter(|at| self.is_alive(self.grants.at(*at)));
+        alive.ok_or(Refusal::NotHeld)
+    }
+
+    /// The grant with this fence. It may be expired, but not lost.
+    pub(in crate::machine) fn grant_under(&self, zone: ZoneId, fence: Fence) -> Option<Ref<Grant>> {
+        let found = self.grants.named(zone, &fence);
+        found.filter(|at| !self.grants.at(*at).is_lost())
+    }
+
+    /// The grant with this fence, if it has neither expired nor been lost.
+    pub(in crate::machine) fn living_grant_under(
+        &self,
+        zone: ZoneId,
+        fence: Fence,
+    ) -> Option<Ref<Grant>> {
+        let found = self.grant_under(zone, fence);
+        found.filter(|at| self.is_alive(self.grants.at(*at)))
+    }
+
+    /// Whether the grant has not expired, or its lock delay if it was lost. Everything that asks
+    /// for this uses this function, so it does not matter whether the record was already removed.
+    pub(in crate::machine) fn is_alive(&self, grant: &Grant) -> bool {
+        let session = grant.session().map(|at| self.sessions.at(at));
+        session.is_none_or(|session| session.ending.is_none())
+            && self.end_of(grant).is_none_or(|end| end > self.stamp)
+    }
+
+    /// When the grant ends without any command. `None` if it has no end.
+    pub(in crate::machine) fn end_of(&self, grant: &Grant) -> Option<ClusterTime> {
+        let session = grant.session().map(|at| self.sessions.at(at).deadline);
+        if matches!(grant.expiry(), Some(Expiry::Static { until }) if *until == ClusterTime::MAX) {
+            return None;
+        }
+        let deadline = grant.deadline().min(session.unwrap_or(ClusterTime::MAX));
+        Some(self.grace.effective(deadline))
+    }
+
+    /// Makes a grant of locks that are free for it. `wanted` is in the order of their keys.
+    pub(in crate::machine) fn grant(&mut self, wanted: &[Wanted], terms: GrantTerms) -> Ref<Grant> {
+        let zone_state = self.zones.entry(terms.zone).or_default();
+        zone_state.fence = zone_state.fence.next();
+        let fence = zone_state.fence;
+        let at = self.grants.vacant();
+        let (expiry, requests) = (self.expiry_of(&terms, at), terms.told);
+        let grant = Grant {
+            fence,
+            since: self.stamp,
+            state: if requests.is_empty() {
+                GrantState::Held(expiry)
+            } else {
+                GrantState::Told(Box::new(Told { expiry, requests }))
+            },
+            holder: terms.options.holder,
+            zone: terms.zone,
+            holds: None,
+            request: terms.request,
+            entered: terms.options.reentrant.into(),
+            delay_ms: terms.options.delay_ms,
+            user: terms.options.user,
+        };
+        let inserted = self.grants.insert(grant, &mut self.sessions);
+        assert!(inserted == at, "a record has the name that was foretold");
+        for (lock, packed_mode) in wanted.iter().rev().map(|it| (it.lock, it.packed_mode)) {
+            let is_its_own = terms.is_reserved && packed_mode.permits().is_some();
+            assert!(
+                is_its_own || self.fits(self.locks.at(lock), packed_mode, None),
+                "no two incompatible grants exist"
+            );
+            self.grants
+                .add_hold(at, (lock, packed_mode), &mut self.locks, &self.queues);
+        }
+        let user = terms.options.user;
+        if user.is_some() {
+            self.users.count(user, self.locks_counted_of(at));
+        }
+        self.begin_attempt(at);
+        self.note_grant(at, What::Granted, None);
+        if let Some(value) = terms.options.value {
+            self.write_with_grant(at, value);
+        }
+        at
+    }
+
+    fn expiry_of(&self, terms: &GrantTerms, at: Ref<Grant>) -> Expiry {
+        match (terms.options.life, terms.session) {
+            (Life::Lease { ttl_ms }, _) => Expiry::Lease(Lease {
+                deadline: terms
+                    .deadline
+                    .unwrap_or_else(|| self.stamp.plus(Duration::from_millis(ttl_ms))),
+                ttl_ms: u32::try_from(ttl_ms).unwrap_or(u32::MAX),
+                renewal: (self.level >= Level::SENDER_TIME).then_some(0),
+            }),
+            (Life::Static, _) => Expiry::Static {
+                until: terms.deadline.unwrap_or(ClusterTime::MAX),
+            },
+            (Life::Fixed { ms }, _) => Expiry::Static {
+                until: self.stamp.plus(Duration::from_millis(ms)),
+            },
+            (Life::Session, Some(session)) => Expiry::Session {
+                session,
+                beside: RingLinks::alone(at),
+            },
+            (Life::Session, None) => panic!("a session lock is asked for by its session"),
+        }
+    }
+
+    /// Ends a grant and its conversion, and marks its locks for [`Self::wake`], which the caller
+    /// must then call.
+    pub(in crate::machine) fn end(&mut self, at: Ref<Grant>, events: &mut Vec<Event>) {
+        self.put_back(at, false);
+        self.reopen_groups_of(at);
+        self.disown(at, events);
+        let user = self.grants.at(at).user;
+        if user.is_some() {
+            self.users.discount(user, self.locks_counted_of(at));
+        }
+        let freed = |lock| self.woken.push_back(lock);
+        self.grants.remove(at, &mut self.locks, freed);
+    }
+
+    /// Takes a grant from its holder, although its locks are not free yet. Its conversion ends.
+    pub(in crate::machine) fn disown(&mut self, at: Ref<Grant>, events: &mut Vec<Event>) {
+        if let Some(ticket) = self.tickets.conversion_of(at) {
+            self.end_ticket(ticket, Refusal::NotHeld, events);
+        }
+        self.grants.disown(at, &mut self.sessions);
+        if let Some(request) = self.grants.at(at).request {
+            self.forget_later(request);
+        }
+    }
+
+    /// Subtracts the keys of a claim from what this entry may still do.
+    pub(in crate::machine) const fn spend(&mut self, keys: usize) {
+        self.budget.spend(keys);
+    }
+
+    /// Serves the queues of all marked locks, whose holders or waiters have changed. Each claim
+    /// that is first in all of its queues and fits is served, until there is none. If
+    /// `dead_are_free`, removing expired claims does not use up the entry's room.
+    pub(in crate::machine) fn wake(&mut self, dead_are_free: bool, events: &mut Vec<Event>) {
+        while let Some(lock_at) = self.woken.pop_front() {
+            // The lock may have been removed since. If another one has its slot, that is served
+            // without need.
+            let Some(lock) = self.locks.peek(lock_at) else {
+                continue;
+            };
+            if let Some(queue) = lock.queue {
+                self.serve(queue, dead_are_free, events);
+            }
+            self.searches.is_resumed = false;
+            if self.workers.is_empty() {
+                self.locks.tidy_up(lock_at, &mut self.queues);
+            } else {
+                self.tidy_up_beside_workers(lock_at);
+            }
+        }
+    }
+
+    /// Some of the holders that block a claim, except the grant that it converts. Locks that the
+    /// claim could get at once are left out.
+    pub(in crate::machine) fn blockers(
+        &self,
+        queue_key: QueueKey,
+        converts: Option<Ref<Grant>>,
+        wanted: impl Iterator<Item = Wanted>,
+    ) -> Vec<Blocker> {
+        let mut shown: Vec<Blocker> = Vec::new();
+        let held = wanted.filter(|wanted| !self.is_first(queue_key, *wanted));
+        let sought = held.flat_map(|wanted| self.grants.holders(self.locks.at(wanted.lock)));
+        let others = sought.filter(|(_, hold)| Some(hold.grant) != converts);
+        for (grant, hold) in others.take(BLOCKERS_SOUGHT_MAX) {
+            let is_shown = shown.iter().any(|other| other.fence == grant.fence);
+            if shown.len() < BLOCKERS_SHOWN_MAX && !is_shown && self.is_alive(grant) {
+                shown.push(self.blocker(grant, hold, self.stamp));
+            }
+        }
+        shown
+    }
+
+    /// A holder, or a former holder whose lock delay blocks others, as refusals show it.
+    pub(in crate::machine) fn blocker(
+        &self,
+        grant: &Grant,
+        hold: &Hold,
+        now: ClusterTime,
+    ) -> Blocker {
+        Blocker {
+            delay_ms: self.delay_left(grant, now).map(millis),
+            ..self.shown_holder(grant, hold.lock, hold.packed_mode)
+        }
+    }
+
+    /// A grant that holds a lock in this mode, as refusals show it.
+    pub(in crate::machine) fn shown_holder(
+        &self,
+        grant: &Grant,
+        lock: Ref<Lock>,
+        mode: PackedMode,
+    ) -> Blocker {
+        Blocker {
+            fence: grant.fence,
+            ..self.shown_waiter(self.holder_name(grant), lock, mode)
+        }
+    }
+
+    /// A claim that waits for a lock in this mode, as refusals show it.
+    pub(in crate::machine) fn shown_waiter(
+        &self,
+        name: &[u8],
+        lock: Ref<Lock>,
+        mode: PackedMode,
+    ) -> Blocker {
+        Blocker {
+            holder: Bytes::copy_from_slice(name),
+            fence: Fence::default(),
+            mode: self.locks.mode_of(self.locks.at(lock), mode),
+            delay_ms: None,
+        }
+    }
+
+    /// Whether no claim waits for this lock before `queue_key`, which belongs to a new or a waiting
+    /// claim.
+    pub(in crate::machine) fn is_in_front(&self, queue_key: QueueKey, lock: Ref<Lock>) -> bool {
+        let queue = self.queues.of(self.locks.at(lock));
+        let front = queue.and_then(|queue| self.queues.front(queue));
+        front.is_none_or(|front| queue_key <= self.queue_key_at(front))
+    }
+
+    /// Whether a new or a waiting claim could get this lock at once.
+    pub(in crate::machine) fn is_first(&self, queue_key: QueueKey, wanted: Wanted) -> bool {
+        let lock = self.locks.at(wanted.lock);
+        self.is_in_front(queue_key, wanted.lock) && self.fits(lock, wanted.packed_mode, wanted.old)
+    }
+
+    /// The holder's name to show.
+    pub(in crate::machine) fn holder_name<'a>(&'a self, grant: &'a Grant) -> &'a [u8] {
+        self.name(&grant.holder, grant.session())
+    }
+
+    /// The waiting client's name to show.
+    pub(in crate::machine) fn waiter_name<'a>(&'a self, ticket: &'a Ticket) -> &'a [u8] {
+        match &ticket.action {
+            TicketAction::Take(options) => self.name(&options.holder, ticket.session()),
+            TicketAction::Convert(grant) => self.holder_name(self.grants.at(*grant)),
+        }
+    }
+
+    pub(in crate::machine) fn name<'a>(
+        &'a self,
+        holder: &'a [u8],
+        session: Option<Ref<Session>>,
+    ) -> &'a [u8] {
+        let Some(session) = session.filter(|_| holder.is_empty()) else {
+            return holder;
+        };
+        let identifier = &self.sessions.at(session).identifier;
+        identifier.get(..HOLDER_BYTES_MAX).unwrap_or(identifier)
+    }
+
+    /// The locks of a grant, with their modes, without the counters of limits.
+    pub(in crate::machine) fn parts_held(&self, at: Ref<Grant>) -> Parts {
+        let held = self.grants.holds_of(self.grants.at(at));
+        let held = held.filter(|(_, hold)| !is_counter(&self.locks.at(hold.lock).key));
+        Parts::sorted(held.map(|(_, hold)| self.locks.part(hold.lock, hold.packed_mode)))
+    }
+
+    /// A grant as its holder is told about it.
+    pub(in crate::machine) fn describe(
+        &self,
+        at: Ref<Grant>,
+        parts: Parts,
+        replayed: bool,
+    ) -> answer::Grant {
+        let grant = self.grants.at(at);
+        answer::Grant {
+            zone: grant.zone,
+            parts,
+            fence: grant.fence,
+            life: grant.life(),
+            session: grant.session().map(|session| self.sessions.at(session).id),
+            holder: Bytes::copy_from_slice(self.holder_name(grant)),
+            remaining_ms: self.end_of(grant).map(|end| millis(end.since(self.stamp))),
+            replayed,
+            entered: grant.entered.into(),
+            delay_ms: grant.delay_ms.into(),
+        }
+    }
+}
+
+/// Whole milliseconds, rounded down, so that a client relies on a lock for too short rather than
+/// too long.
+pub(in crate::machine) fn millis(duration: Duration) -> u64 {
+    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
+}

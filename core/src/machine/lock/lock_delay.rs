@@ -1,0 +1,142 @@
+//! Grants that end without a request of their holder, and their lock delay (rule 41).
+//!
+//! A holder that lost a lock may still be at work, or its last requests may be on their way. If its
+//! claim asked for a lock delay, the grant stays for a while without a holder. No command finds it,
+//! and it excludes the same claims as before. (Lock-delay: Burrows, The Chubby lock service for
+//! loosely-coupled distributed systems, OSDI 2006, 2.4.)
+//!
+//! Meanwhile the lock counts for its user: the limit of a user is about what others cannot have, and
+//! short leases with long delays would get around it.
+//!
+//! There is no delay unless the claim asks for one, because it makes every crash of a holder more
+//! expensive. It cannot be ended early. Otherwise operators would do so out of habit, and it would
+//! protect nothing.
+
+use crate::base::level::Level;
+use crate::base::time::ClusterTime;
+use crate::collections::table::Ref;
+use crate::machine::Machine;
+use crate::machine::store::records::{Ending, Grant, GrantState, Session};
+use crate::machine::view::history::What;
+use crate::machine::work_queue::FailureReport;
+use crate::protocol::answer::{Event, Loss};
+use crate::protocol::key::Key;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+impl Machine {
+    /// Ends a grant without a request of its holder, or the lock delay of a grant that was lost
+    /// earlier. If the client closed the session, it counts as a release. The caller must then call
+    /// [`Self::wake`].
+    pub(in crate::machine) fn lose(&mut self, at: Ref<Grant>, events: &mut Vec<Event>) {
+        let grant = self.grants.at(at);
+        if grant.is_lost() {
+            self.note_grant(at, What::Freed, None);
+            return self.end(at, events);
+        }
+        match self.ending_of(grant) {
+            Some(Ending::Closed) => {
+                self.note_grant(at, What::Released, None);
+                self.end(at, events);
+            }
+            Some(Ending::Killed) => self.take_away(at, Loss::Killed, events),
+            Some(Ending::Expired) | None => self.take_away(at, Loss::Expired, events),
+        }
+    }
+
+    /// Ends the revoked grants of a session whose time is over before the session's. They are lost,
+    /// whatever happens to the session afterwards.
+    pub(in crate::machine) fn lose_overdue(
+        &mut self,
+        session: Ref<Session>,
+        events: &mut Vec<Event>,
+    ) {
+        if self.level < Level::IN_TIME {
+            return;
+        }
+        let session = self.sessions.at(session);
+        let taken = session.taken.iter();
+        let wanted_back = taken.filter_map(|fence| self.grant_under(session.zone, *fence));
+        let overdue = wanted_back.filter(|at| !self.is_alive(self.grants.at(*at)));
+        let overdue: Vec<Ref<Grant>> = overdue.collect();
+        for grant in overdue {
+            self.lose(grant, events);
+        }
+        self.wake(false, events);
+    }
+
+    /// Takes a grant from its holder. Its locks are free at once, or after the lock delay. The
+    /// caller must then call [`Self::wake`].
+    pub(in crate::machine) fn take_away(
+        &mut self,
+        at: Ref<Grant>,
+        loss: Loss,
+        events: &mut Vec<Event>,
+    ) {
+        self.note_failure(at, FailureReport::of_loss(&loss));
+        match &loss {
+            Loss::Expired => self.note_grant(at, What::Expired, None),
+            Loss::Forced(cause) => self.note_grant(at, What::Forced, Some(cause)),
+            Loss::Killed => {
+                let cause = self.killed_by(self.grants.at(at));
+                self.note_grant(at, What::Killed, cause.as_ref());
+            }
+        }
+        self.tell_lost(at, loss, events);
+        self.put_back(at, true);
+        let grant = self.grants.at(at);
+        if grant.delay_ms == 0 {
+            return self.end(at, events);
+        }
+        let until = self.stamp.plus(delay_of(grant));
+        let holder = self.holder_name(grant).into();
+        self.disown(at, events);
+        self.grants.change(at, |grant| {
+            (grant.state, grant.holder) = (GrantState::Lost { until }, holder);
+            (grant.request, grant.entered) = (None, 0);
+        });
+    }
+
+    fn tell_lost(&self, at: Ref<Grant>, loss: Loss, events: &mut Vec<Event>) {
+        let grant = self.grants.at(at);
+        let session = grant.session().map(|session| self.sessions.at(session));
+        events.push(Event::Lost {
+            zone: grant.zone,
+            keys: self.keys_of(grant),
+            fence: grant.fence,
+            session: session.map(|session| session.id),
+            loss,
+        });
+    }
+
+    /// The keys of a grant, in canonical order.
+    pub(in crate::machine) fn keys_of(&self, grant: &Grant) -> Vec<Key> {
+        self.locks_held(grant).map(Key::copied).collect()
+    }
+
+    fn ending_of(&self, grant: &Grant) -> Option<Ending> {
+        self.sessions.at(grant.session()?).ending
+    }
+
+    /// The rest of a lost grant's lock delay at `now`. A grant that has expired and was not yet
+    /// processed has its full delay left. `None` if the grant is held, or does not keep its locks
+    /// closed.
+    pub(in crate::machine) fn delay_left(
+        &self,
+        grant: &Grant,
+        now: ClusterTime,
+    ) -> Option<Duration> {
+        if grant.is_lost() {
+            let end = self.end_of(grant).filter(|_| self.is_alive(grant));
+            return end.map(|end| end.since(now));
+        }
+        let is_due = grant.delay_ms > 0
+            && !self.is_alive(grant)
+            && self.ending_of(grant) != Some(Ending::Closed);
+        is_due.then(|| delay_of(grant))
+    }
+}
+
+fn delay_of(grant: &Grant) -> Duration {
+    Duration::from_millis(grant.delay_ms.into())
+}

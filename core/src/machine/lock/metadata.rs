@@ -1,0 +1,223 @@
+//! The data on a lock: a value, labels and taints. It stays until it is removed, whether the lock
+//! is held or not.
+//!
+//! Holders use the value to leave data for each other (the value block of the classical lock
+//! managers). Labels help to find locks. Taints keep out claims that do not tolerate them.
+//!
+//! Taints are checked when a claim is made, not when it is served. So the operator sees at once
+//! which claims are refused, and claims that already wait stay.
+
+use crate::base::ids::{Fence, Version, ZoneId};
+use crate::collections::table::Ref;
+use crate::machine::store::records::{Grant, LockMetadata};
+use crate::machine::view::history::What;
+use crate::machine::{Machine, Origin};
+use crate::protocol::answer::{Answer, Event, Refusal, Table as Limited};
+use crate::protocol::command::{Command, Write};
+use crate::protocol::lock_set::Parts;
+use crate::protocol::tags::Tags;
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+use bytes::Bytes;
+
+/// The approximate size of a record without its texts.
+const CARD_BYTES: usize = 128;
+
+/// The data on a lock.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct CardView {
+    /// The version of the data. It is 0 if there is none.
+    pub version: Version,
+    /// The text that holders leave for each other.
+    pub value: Bytes,
+    /// The fence of the grant that wrote the value. Zero if no grant did. If that grant still holds
+    /// the lock, the value is from the present holder.
+    pub fence: Fence,
+    /// The highest fence that passed the lock's gate. Zero if there is no gate. It does not belong
+    /// to the versioned data.
+    pub gate: Fence,
+    /// The labels by which clients find the lock, in addition to its key.
+    pub labels: Tags,
+    /// The taints that a claim must tolerate.
+    pub taints: Tags,
+}
+
+impl LockMetadata {
+    /// The size that counts towards the zone's limit. It is zero if there is neither data nor a
+    /// gate, so that nothing needs to be stored.
+    pub(in crate::machine) fn size(&self) -> usize {
+        if self.is_blank() && self.gate == Fence::default() {
+            return 0;
+        }
+        let texts = [&self.key, &self.value, &self.labels, &self.taints];
+        CARD_BYTES + texts.iter().map(|text| text.len()).sum::<usize>()
+    }
+
+    /// The record of a lock without data.
+    pub(in crate::machine) fn blank(zone: ZoneId, key: &[u8]) -> Self {
+        Self {
+            zone,
+            key: key.into(),
+            version: Version::default(),
+            fence: Fence::default(),
+            gate: Fence::default(),
+            value: Box::default(),
+            labels: Box::default(),
+            taints: Box::default(),
+        }
+    }
+
+    /// Whether there is no data. There may still be a gate.
+    pub(in crate::machine) fn is_blank(&self) -> bool {
+        self.value.is_empty() && self.labels.is_empty() && self.taints.is_empty()
+    }
+
+    /// The record after a write.
+    fn written(mut self, write: &Write) -> Self {
+        let texts = [
+            (&mut self.labels, &write.labels),
+            (&mut self.taints, &write.taints),
+        ];
+        for (text, new) in texts {
+            if let Some(tags) = new {
+                *text = tags.as_bytes().into();
+            }
+        }
+        if let Some(value) = &write.value {
+            let fence = write.fence.filter(|_| !value.is_empty());
+            (self.value, self.fence) = ((&**value).into(), fence.unwrap_or_default());
+        }
+        self
+    }
+
+    pub(in crate::machine) fn view(&self) -> CardView {
+        CardView {
+            version: self.version,
+            value: Bytes::copy_from_slice(&self.value),
+            fence: self.fence,
+            gate: self.gate,
+            labels: Tags::copied(&self.labels),
+            taints: Tags::copied(&self.taints),
+        }
+    }
+}
+
+impl Machine {
+    /// Refuses a claim with a value for which the zone has no room.
+    pub(in crate::machine) fn check_room_for_value(
+        &self,
+        zone: ZoneId,
+        parts: &Parts,
+    ) -> Result<(), Refusal> {
+        let Some(value) = parts.value() else {
+            return Ok(());
+        };
+        let mut card = self.metadata_or_blank(zone, parts.first().key.as_bytes());
+        card.value = (**value).into();
+        self.within_quota(card).map(drop)
+    }
+
+    /// Writes the value of a claim on the first lock of its new grant, unless the zone has run out of
+    /// room while the claim waited.
+    pub(in crate::machine) fn write_with_grant(&mut self, at: Ref<Grant>, value: Box<[u8]>) {
+        let grant = self.grants.at(at);
+        let Some((_, hold)) = self.grants.holds_of(grant).next() else {
+            return;
+        };
+        let (lock, fence) = (hold.lock, grant.fence);
+        let old = self.metadata_or_blank(grant.zone, &self.locks.at(lock).key);
+        // A command of the same entry may have written on the lock before.
+        let next = Version::new(old.version.get().saturating_add(1));
+        let version = Origin::after(self.applied).version().max(next);
+        if let Ok(new) = self.within_quota(LockMetadata {
+            version,
+            fence,
+            value,
+            ..old
+        }) {
+            self.metadata.put(new);
+            self.note_some(at, What::Written, None, |held| held == lock);
+        }
+    }
+
+    /// Refuses a claim for a tainted lock if the claim does not tolerate the taints.
+    pub(in crate::machine) fn check_taints(
+        &self,
+        zone: ZoneId,
+        parts: &Parts,
+        by: &Tags,
+    ) -> Result<(), Refusal> {
+        if self.metadata.len() == 0 {
+            return Ok(());
+        }
+        let keys = parts.iter().map(|part| part.key.as_bytes());
+        let cards = keys.filter_map(|key| self.metadata.get(zone, key));
+        let mut tainted = cards.filter(|card| !by.tolerate(&card.taints));
+        let taints = tainted.next().map(|card| Tags::copied(&card.taints));
+        taints.map_or(Ok(()), |taints| Err(Refusal::Tainted { taints }))
+    }
+
+    /// Writes data on a lock, if it has the version that the writer expects.
+    pub(in crate::machine) fn write(
+        &mut self,
+        origin: Origin,
+        command: &Command,
+        write: &Write,
+        events: &mut Vec<Event>,
+    ) -> Result<Answer, Refusal> {
+        let new = self.plan_write(origin, command.zone, write)?;
+        let old = self.metadata.get(new.zone, &new.key).map(|old| old.version);
+        let version = new.version;
+        self.metadata.put(new);
+        if old.unwrap_or_default().max(version) > Version::default() {
+            self.note_written(command, write);
+        }
+        if write.taints.is_some() {
+            self.items
+                .forget_verdicts(command.zone, write.key.as_bytes());
+        }
+        self.serve_workers_of(command.zone, &write.key, events);
+        Ok(Answer::Written { version })
+    }
+
+    /// Computes the effect of a write without applying it.
+    pub(in crate::machine) fn plan_write(
+        &self,
+        origin: Origin,
+        zone: ZoneId,
+        write: &Write,
+    ) -> Result<LockMetadata, Refusal> {
+        let key = write.key.as_bytes();
+        if let Some(fence) = write.fence {
+            self.living_grant(zone, &write.key, fence)?;
+        }
+        let card = self.metadata_or_blank(zone, key);
+        let now = card.version;
+        if write.expect.is_some_and(|expect| expect != now) {
+            return Err(Refusal::VersionMoved { now });
+        }
+        let card = card.written(write);
+        let version = if card.is_blank() {
+            Version::default()
+        } else {
+            origin.version()
+        };
+        self.within_quota(LockMetadata { version, ..card })
+    }
+
+    /// A copy of the data on a lock, to be changed.
+    pub(in crate::machine) fn metadata_or_blank(&self, zone: ZoneId, key: &[u8]) -> LockMetadata {
+        let card = self.metadata.get(zone, key).cloned();
+        card.unwrap_or_else(|| LockMetadata::blank(zone, key))
+    }
+
+    /// Returns the new data for a lock, if the zone has room for it.
+    pub(in crate::machine) fn within_quota(
+        &self,
+        new: LockMetadata,
+    ) -> Result<LockMetadata, Refusal> {
+        let has_room = self.metadata.has_room_for(&new, self.limits.cards);
+        let what = Limited::Cards;
+        has_room.then_some(new).ok_or(Refusal::Quota { what })
+    }
+}

@@ -1,0 +1,113 @@
+//! Decides whether a claim is served at once, waits, or is refused.
+
+use super::deadlock::NewClaim;
+use super::grant::Wanted;
+use crate::base::ids::ZoneId;
+use crate::collections::table::Ref;
+use crate::config::Access;
+use crate::machine::Machine;
+use crate::machine::store::queue_key::QueueKey;
+use crate::machine::store::records::{Lock, Session};
+use crate::protocol::answer::Refusal;
+use crate::protocol::command::Acquire;
+use crate::protocol::lock_set::{Parts, PerLock};
+
+/// A claim to decide on.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::machine) struct ClaimToDecide<'a> {
+    pub(in crate::machine) zone: ZoneId,
+    pub(in crate::machine) acquire: &'a Acquire,
+    /// Its locks, in the order of their keys. `None` for a lock that is free and not waited for.
+    pub(in crate::machine) found: &'a [Option<Ref<Lock>>],
+    pub(in crate::machine) queue_key: QueueKey,
+    pub(in crate::machine) session: Option<Ref<Session>>,
+    /// The name to show in refusals.
+    pub(in crate::machine) name: &'a [u8],
+    /// The user that makes the claim. It is empty if the client did not authenticate.
+    pub(in crate::machine) user: &'a [u8],
+}
+
+/// The outcome for a claim that is not refused.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(in crate::machine) enum Judged {
+    /// The claim gets all of its locks at once.
+    Free,
+    /// The claim is for any of several locks, and can get this one. It continues as a claim for
+    /// that lock.
+    One(Parts),
+    Waits,
+}
+
+impl Acquire {
+    /// The same claim for only one of its locks.
+    pub(in crate::machine) fn of_one(&self, parts: Parts) -> Self {
+        Self {
+            parts,
+            any: None,
+            ..self.clone()
+        }
+    }
+}
+
+impl Machine {
+    /// Decides whether a claim is served at once, waits, or is refused, without changing anything.
+    /// The waits that a search for a deadlock follows are taken from `visits`.
+    pub(in crate::machine) fn plan(
+        &self,
+        claim: &ClaimToDecide<'_>,
+        visits: &mut usize,
+    ) -> Result<Judged, Refusal> {
+        let ClaimToDecide {
+            zone,
+            acquire,
+            found,
+            queue_key,
+            ..
+        } = *claim;
+        if self.shared.access(zone) != Access::Open {
+            return Err(Refusal::ZoneClosed);
+        }
+        self.check_taints(zone, &acquire.parts, &acquire.tolerates)?;
+        for (lock, part) in found.iter().zip(acquire.parts.iter()) {
+            lock.map_or(Ok(()), |lock| self.check_sharing(lock, part.mode))?;
+        }
+        if let Some(parts) = self.first_free(queue_key, acquire, found) {
+            return Ok(Judged::One(parts));
+        }
+        let known = known(found, &acquire.parts);
+        let is_any = acquire.any.is_some();
+        let free = !is_any && known.iter().all(|wanted| self.is_first(queue_key, *wanted));
+        if !free && acquire.wait_ms == 0 {
+            let by = self.blockers(queue_key, None, known.into_iter());
+            return Err(Refusal::Held { by });
+        }
+        if let Some(what) = self.exceeded(zone, acquire.parts.count(), free) {
+            return Err(Refusal::Quota { what });
+        }
+        if let Some(allowance) = self.allowance(zone, claim.user) {
+            allowance.check(&acquire.parts, acquire.locks_counted())?;
+        }
+        if free {
+            return Ok(Judged::Free);
+        }
+        if !is_any {
+            let new_claim = NewClaim {
+                queue_key,
+                session: claim.session,
+                name: claim.name,
+                wanted: &known,
+                reentrant: acquire.reentrant,
+                converts: None,
+            };
+            self.refuse_deadlock(new_claim, visits)?;
+        }
+        Ok(Judged::Waits)
+    }
+}
+
+/// The locks of a claim that are held or waited for, with the requested modes.
+pub(in crate::machine) fn known(found: &[Option<Ref<Lock>>], parts: &Parts) -> PerLock<Wanted> {
+    let parts = found.iter().zip(parts.iter());
+    let known = parts.filter_map(|(at, part)| Some(Wanted::new((*at)?, part.mode)));
+    known.collect()
+}

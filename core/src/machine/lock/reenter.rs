@@ -1,0 +1,174 @@
+//! Counted re-entry: a session claims again what it already holds.
+//!
+//! Both claims must say that they are re-entrant. Otherwise a second thread of a program would
+//! silently share the lock with the first. Re-entrant claims of one session never wait for each
+//! other: a claim that the existing grant does not cover is refused. So a session has at most one
+//! re-entrant grant of a lock.
+//!
+//! Re-entry is not the default, because a session belongs to a whole program, and two of its
+//! threads could share a lock by mistake. A release that only undoes one entry must have a session
+//! request number or a request key. Otherwise a retry would undo two.
+
+use crate::base::level::Level;
+use crate::collections::table::Ref;
+use crate::machine::Machine;
+use crate::machine::store::holder_counts::{PackedMode, covers};
+use crate::machine::store::records::{Grant, Hold, Lock, Session, Ticket};
+use crate::protocol::answer::{Blocker, Event, Refusal, Table as Limited};
+use crate::protocol::command::Acquire;
+use crate::protocol::lock_set::Parts;
+use alloc::vec;
+use alloc::vec::Vec;
+use bytes::Bytes;
+
+/// How much of a re-entrant claim its session already holds.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::machine) enum Reentry {
+    /// All of it.
+    Covered(Ref<Grant>),
+    /// Only a part, or in a weaker mode.
+    NotCovered(Ref<Grant>),
+}
+
+impl Machine {
+    /// Returns the session's re-entrant hold of a lock. A revoked grant can end before its session
+    /// does. Until it is removed, the session can have a new grant besides it.
+    pub(in crate::machine) fn entry_of(
+        &self,
+        session: Ref<Session>,
+        lock: Ref<Lock>,
+    ) -> Option<Ref<Hold>> {
+        self.grants
+            .entered(session, lock, |grant| self.is_alive(grant))
+    }
+
+    /// Compares the wanted keys with the session's re-entrant grant. `None` if it holds none of
+    /// them.
+    fn again(
+        &self,
+        session: Ref<Session>,
+        wanted: &[(Option<Ref<Lock>>, PackedMode)],
+    ) -> Option<Reentry> {
+        let held = |lock: Option<Ref<Lock>>| {
+            let entry = self.entry_of(session, lock?)?;
+            Some(self.grants.hold(entry))
+        };
+        let grant = wanted.iter().find_map(|(lock, _)| held(*lock))?.grant;
+        let has_all = wanted.iter().all(|(lock, packed_mode)| {
+            held(*lock)
+                .is_some_and(|hold| hold.grant == grant && covers(hold.packed_mode, *packed_mode))
+        });
+        Some(if has_all {
+            Reentry::Covered(grant)
+        } else {
+            Reentry::NotCovered(grant)
+        })
+    }
+
+    /// Decides a re-entrant claim if its session already holds some of the keys by a re-entrant
+    /// grant. Returns the grant that it would enter. Changes nothing.
+    pub(in crate::machine) fn plan_reentry(
+        &self,
+        session: Option<Ref<Session>>,
+        found: &[Option<Ref<Lock>>],
+        acquire: &Acquire,
+    ) -> Option<Result<Ref<Grant>, Refusal>> {
+        let session = session.filter(|_| acquire.reentrant)?;
+        let shares = acquire.parts.iter().map(|part| PackedMode::of(part.mode));
+        let wanted: Vec<_> = found.iter().copied().zip(shares).collect();
+        let again = self.again(session, &wanted)?;
+        Some(self.plan_entry(again, &acquire.parts))
+    }
+
+    /// For a re-entrant ticket that is first in all of its queues: how much of the wanted locks its
+    /// session holds by now.
+    pub(in crate::machine) fn again_in_front(&self, ticket: &Ticket) -> Option<Reentry> {
+        let session = ticket.session().filter(|_| ticket.is_reentrant())?;
+        let wanted: Vec<_> = self.wanted_by(ticket).collect();
+        let queue_key = ticket.queue_key();
+        let mut locks = wanted.iter().map(|wanted| wanted.lock);
+        if !locks.all(|lock| self.is_in_front(queue_key, lock)) {
+            return None;
+        }
+        let keys = wanted.iter().map(|it| (Some(it.lock), it.packed_mode));
+        let keys: Vec<_> = keys.collect();
+        self.again(session, &keys)
+    }
+
+    /// Called when a claim got the lock before another claim of the same session. If that one is
+    /// now first in the queue, it can enter the new grant, or it would wait for its own session.
+    /// The next entry ends it, so that its event comes after the grant's.
+    pub(in crate::machine) fn let_in_next(&mut self, lock: Ref<Lock>) {
+        let queue_at = self.locks.at(lock).queue;
+        let front = queue_at.and_then(|at| self.queues.front(self.queues.at(at)));
+        let front = front.map(|at| self.ticket_at(at));
+        let comes_again = front.is_some_and(|ticket| self.again_in_front(ticket).is_some());
+        if let Some(queue) = queue_at.filter(|_| comes_again) {
+            self.defer(queue);
+        }
+    }
+
+    /// Ends a ticket whose session now holds what the ticket waits for. The caller must then call
+    /// [`Self::wake`].
+    pub(in crate::machine) fn enter_from_queue(
+        &mut self,
+        at: Ref<Ticket>,
+        again: Reentry,
+        events: &mut Vec<Event>,
+    ) {
+        let ticket = self.tickets.at(at);
+        let (asked, delay_ms) = (self.parts_wanted(ticket), ticket.delay_ms());
+        match self.plan_entry(again, &asked) {
+            Ok(grant) => {
+                self.enter(grant, delay_ms);
+                let ticket = self.leave(at);
+                self.end_granted((ticket.id, &ticket.requester), grant, events);
+            }
+            Err(refusal) => self.end_ticket(at, refusal, events),
+        }
+    }
+
+    /// Enters a grant once more. The grant's lock delay becomes the longest one of its claims,
+    /// because each of them may still be working when the grant is lost.
+    pub(in crate::machine) fn enter(&mut self, at: Ref<Grant>, delay_ms: u16) {
+        let counts = self.level >= Level::IN_TIME;
+        self.grants.change(at, |grant| {
+            grant.entered += 1;
+            if counts {
+                grant.delay_ms = grant.delay_ms.max(delay_ms);
+            }
+        });
+    }
+
+    /// Returns the grant that a session may enter once more. Changes nothing.
+    fn plan_entry(&self, again: Reentry, asked: &Parts) -> Result<Ref<Grant>, Refusal> {
+        match again {
+            Reentry::Covered(at)
+                if u32::from(self.grants.at(at).entered) >= self.limits.entries =>
+            {
+                Err(Refusal::Quota {
+                    what: Limited::Entries,
+                })
+            }
+            // The client would get the token of a grant that the conversion is about to replace.
+            Reentry::Covered(at) if self.is_being_converted(at) => Err(Refusal::Converting),
+            Reentry::Covered(at) => Ok(at),
+            Reentry::NotCovered(at) => Err(Refusal::NotCovered {
+                by: vec![self.as_blocker(at, asked)],
+            }),
+        }
+    }
+
+    /// Describes a grant in a refusal, with the mode of the first requested key that it holds.
+    pub(in crate::machine) fn as_blocker(&self, at: Ref<Grant>, asked: &Parts) -> Blocker {
+        let grant = self.grants.at(at);
+        let held = self.parts_held(at);
+        let told = asked.iter().find_map(|part| held.of(&part.key));
+        Blocker {
+            holder: Bytes::copy_from_slice(self.holder_name(grant)),
+            fence: grant.fence,
+            mode: told.unwrap_or(held.first()).mode,
+            delay_ms: None,
+        }
+    }
+}

@@ -1,0 +1,137 @@
+//! Revoking grants: holders are asked to give them back (rule 16).
+//!
+//! An operator who can wait does not take a lock from its holder, but revokes it. The grant gets an
+//! end that no renewal can extend. That end is never earlier than the time up to which the holder
+//! may rely on the grant. The holder learns of it from its next renewal or keep-alive, and can
+//! finish its work. The next holder gets the lock with a new fence, and the two never hold it at
+//! the same time.
+//!
+//! A static lock cannot be revoked: its holder sends no renewals, so it would lose the lock without
+//! warning.
+
+use super::force::proved;
+use super::grant::millis;
+use crate::base::time::ClusterTime;
+use crate::collections::table::Ref;
+use crate::machine::Machine;
+use crate::machine::store::records::{Expiry, Grant, GrantState, Revoked, Session};
+use crate::machine::view::history::What;
+use crate::protocol::answer::{Answer, Event, Refusal, Taken};
+use crate::protocol::command::{Command, Force};
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+use bytes::Bytes;
+use core::time::Duration;
+
+impl Machine {
+    /// Computes when a revoked grant ends: after `after_ms` milliseconds, or later if its holder
+    /// may rely on it for longer. If the grant was revoked before, its end can only become earlier.
+    pub(in crate::machine) fn end_wanted(
+        &self,
+        at: Ref<Grant>,
+        after_ms: u64,
+    ) -> Result<ClusterTime, Refusal> {
+        let grant = self.grants.at(at);
+        let is_static = matches!(grant.expiry(), Some(Expiry::Static { .. }));
+        let believed = self.end_of(grant).filter(|_| !is_static);
+        let believed = believed.ok_or(Refusal::NotLeased)?;
+        let earlier = grant.revoked_until().unwrap_or(ClusterTime::MAX);
+        let until = believed.max(self.stamp.plus(Duration::from_millis(after_ms)));
+        Ok(until.min(earlier))
+    }
+
+    /// Revokes a grant: sets the end that no renewal can extend.
+    pub(in crate::machine) fn revoke(
+        &mut self,
+        at: Ref<Grant>,
+        (command, force): (&Command, &Force),
+        until: ClusterTime,
+        events: &mut Vec<Event>,
+    ) -> Answer {
+        self.grants.change(at, |grant| grant.revoke(until));
+        let cause = proved(command, &force.cause);
+        self.note_grant(at, What::Revoked, Some(&cause));
+        let grant = self.grants.at(at);
+        events.push(Event::Revoked {
+            zone: grant.zone,
+            keys: self.keys_of(grant),
+            fence: grant.fence,
+            until,
+            cause,
+        });
+        let answer = Answer::Forced {
+            fence: grant.fence,
+            holder: Bytes::copy_from_slice(self.holder_name(grant)),
+            remaining_ms: Some(millis(until.since(self.stamp))),
+            hard: false,
+        };
+        if let Some(ticket) = self.tickets.conversion_of(at) {
+            self.end_ticket(ticket, Refusal::Revoked, events);
+            self.budget.allow_one();
+            self.wake(false, events);
+        }
+        answer
+    }
+
+    /// Whether the list of grants taken from this session is full, so that this one could not be
+    /// added.
+    pub(in crate::machine) fn has_more_taken_than_is_told(&self, at: Ref<Grant>) -> bool {
+        let grant = self.grants.at(at);
+        let session = grant.session().map(|at| self.sessions.at(at));
+        session.is_some_and(|session| {
+            let taken = &session.taken;
+            !taken.contains(&grant.fence) && taken.len() >= self.limits.taken
+        })
+    }
+
+    /// Records in the grant's session that the grant was taken or revoked. Each keep-alive reports
+    /// it. For a grant without a session, the renewal reports it.
+    pub(in crate::machine) fn tell_with_keep_alives(&mut self, at: Ref<Grant>) {
+        let grant = self.grants.at(at);
+        let (fence, session) = (grant.fence, grant.session());
+        let Some(session) = session else {
+            return;
+        };
+        let taken = self.sessions.taken_mut(session);
+        if !taken.contains(&fence) {
+            taken.push(fence);
+        }
+    }
+
+    /// Removes a revoked grant from its session's list, because its holder gives it back.
+    pub(in crate::machine) fn tell_no_more(&mut self, at: Ref<Grant>) {
+        let grant = self.grants.at(at);
+        let fence = grant.fence;
+        if let (Some(session), Some(_)) = (grant.session(), grant.revoked_until()) {
+            let taken = self.sessions.taken_mut(session);
+            taken.retain(|taken| *taken != fence);
+        }
+    }
+
+    /// The grants that operators took from a session or revoked.
+    pub(in crate::machine) fn taken_of(&self, at: Ref<Session>, now: ClusterTime) -> Vec<Taken> {
+        let session = self.sessions.at(at);
+        let left = |fence| {
+            let grant = self.grants.at(self.grant_under(session.zone, fence)?);
+            Some(millis(grant.revoked_until()?.since(now)))
+        };
+        let taken = session.taken.iter().map(|fence| Taken {
+            fence: *fence,
+            remaining_ms: left(*fence).unwrap_or(0),
+        });
+        taken.collect()
+    }
+}
+
+impl Grant {
+    /// Sets the end of a grant that is held.
+    fn revoke(&mut self, until: ClusterTime) {
+        let expiry = match core::mem::replace(&mut self.state, GrantState::Lost { until }) {
+            GrantState::Held(expiry) => expiry,
+            GrantState::Told(told) => told.expiry,
+            GrantState::Revoked(revoked) => revoked.expiry,
+            GrantState::Lost { .. } => return,
+        };
+        self.state = GrantState::Revoked(Box::new(Revoked { until, expiry }));
+    }
+}

@@ -1,0 +1,127 @@
+//! Transferring a lock: its holder chooses the next one, and no other claim gets the lock in
+//! between.
+//!
+//! The next holder must already wait for the lock. So it wants the lock, has said for how long and
+//! in which mode, and learns of its grant like any other waiting claim. In the log, the transfer is
+//! one command, so the lock is free at no position.
+//!
+//! Only a waiting ticket can be chosen. A session that does not wait would hold a lock that it does
+//! not know of.
+
+use super::grant::Wanted;
+use crate::base::ids::{Fence, TicketId, ZoneId};
+use crate::collections::table::Ref;
+use crate::config::Access;
+use crate::machine::Machine;
+use crate::machine::store::records::{Grant, Ticket};
+use crate::machine::view::history::What;
+use crate::protocol::answer::{Answer, Event, Refusal};
+use crate::protocol::key::Key;
+use alloc::vec::Vec;
+
+impl Machine {
+    /// Ends a grant and serves this ticket before all others.
+    pub(in crate::machine) fn transfer(
+        &mut self,
+        (zone, key, fence): (ZoneId, &Key, Fence),
+        to: TicketId,
+        events: &mut Vec<Event>,
+    ) -> Result<Answer, Refusal> {
+        self.settle(zone, key, events);
+        let (grant, ticket) = self.transfer_target((zone, key, fence), to)?;
+        self.settle_for_passed(ticket, grant);
+        self.note_grant(grant, What::Released, None);
+        self.end(grant, events);
+        let needs_no_offer = self.needs_no_offer(ticket);
+        self.offer(ticket);
+        if needs_no_offer {
+            self.grant_ticket(ticket, events);
+        } else {
+            events.push(Event::Offered { ticket: to });
+        }
+        self.budget.allow_one();
+        self.wake(false, events);
+        Ok(Answer::Transferred { fence, to })
+    }
+
+    /// Returns the grant and the ticket if the lock can be transferred.
+    pub(in crate::machine) fn transfer_target(
+        &self,
+        (zone, key, fence): (ZoneId, &Key, Fence),
+        to: TicketId,
+    ) -> Result<(Ref<Grant>, Ref<Ticket>), Refusal> {
+        let grant = self.living_grant(zone, key, fence)?;
+        let entered = self.grants.at(grant).entered.into();
+        if entered > 1 {
+            return Err(Refusal::Entered { entered });
+        }
+        if self.shared.access(zone) == Access::Frozen {
+            return Err(Refusal::ZoneClosed);
+        }
+        if self.grants.at(grant).revoked_until().is_some() {
+            return Err(Refusal::Revoked); // the holder can't choose the next one any more
+        }
+        if self.is_being_converted(grant) {
+            return Err(Refusal::Converting); // the conversion would block the ticket
+        }
+        let ticket_at = self.tickets.named(zone, &to).ok_or(Refusal::NoSuchTicket)?;
+        let ticket = self.tickets.at(ticket_at);
+        let waits = self.is_ticket_alive(ticket) && !ticket.offered && ticket.converts().is_none();
+        let waits = waits && ticket.asked().is_none(); // its limits would not be checked
+        let waits = waits && !self.has_lost_right(ticket);
+        let passed = |wanted: Wanted| Wanted {
+            old: self.grants.packed_mode_of(grant, wanted.lock),
+            ..wanted
+        };
+        let wanted: Vec<Wanted> = self.wanted_by(ticket).map(passed).collect();
+        if !waits || wanted.iter().all(|wanted| wanted.old.is_none()) {
+            return Err(Refusal::NoSuchTicket);
+        }
+        if let Some(own) = self.entered_beside(ticket, grant) {
+            let by = alloc::vec![self.as_blocker(own, &self.parts_wanted(ticket))];
+            return Err(Refusal::Held { by });
+        }
+        let queue_key = ticket.queue_key();
+        let is_free = |wanted: &Wanted| match wanted.old {
+            // It takes the grant's place, before all waiting claims.
+            Some(_) => self.fits(self.locks.at(wanted.lock), wanted.packed_mode, wanted.old),
+            None => self.is_first(queue_key, *wanted),
+        };
+        let mut passed = wanted.iter().filter(|wanted| wanted.old.is_some());
+        let is_next = if ticket.wants_any() {
+            passed.any(is_free)
+        } else {
+            wanted.iter().all(is_free)
+        };
+        if is_next {
+            return Ok((grant, ticket_at));
+        }
+        let held = wanted.iter().copied().filter(|wanted| !is_free(wanted));
+        let by = self.blockers(queue_key, Some(grant), held);
+        Err(Refusal::Held { by })
+    }
+
+    /// If the ticket wants any one of its locks, chooses the first one that the grant holds and
+    /// that is compatible with the other holders.
+    fn settle_for_passed(&mut self, at: Ref<Ticket>, grant: Ref<Grant>) {
+        let ticket = self.tickets.at(at);
+        let passed = self.wanted_by(ticket).find(|wanted| {
+            let old = self.grants.packed_mode_of(grant, wanted.lock);
+            old.is_some() && self.fits(self.locks.at(wanted.lock), wanted.packed_mode, old)
+        });
+        if let Some(passed) = passed.filter(|_| ticket.wants_any()) {
+            self.settle_for(at, passed.lock);
+        }
+    }
+
+    /// Returns another grant that a re-entrant claim's session already has of the wanted locks. The
+    /// claim will enter that grant when its turn comes, and must not get a new one.
+    fn entered_beside(&self, ticket: &Ticket, grant: Ref<Grant>) -> Option<Ref<Grant>> {
+        let session = ticket.session().filter(|_| ticket.is_reentrant())?;
+        let mut wanted = self.wanted_by(ticket);
+        wanted.find_map(|wanted| {
+            let entry = self.entry_of(session, wanted.lock)?;
+            Some(self.grants.hold(entry).grant).filter(|own| *own != grant)
+        })
+    }
+}

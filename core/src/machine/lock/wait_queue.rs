@@ -1,0 +1,455 @@
+//! The wait queue of a lock. Claims are served in order of arrival, except for priorities
+//! (`store/queue_key.rs`), and a claim that does not fit blocks those behind it. Holders that convert their
+//! grant go before all others, since those may wait for them.
+//!
+//! A claim for several locks has an entry in each of their queues, and is served when it is first
+//! in all of them and fits. The oldest waiting claim is first everywhere. So there is always a
+//! claim that waits only for holders, and claims cannot block each other in a cycle.
+
+use super::grant::{GrantTerms, Wanted};
+use crate::base::ids::{TicketId, ZoneId};
+use crate::collections::ring::RingLinks;
+use crate::collections::table::Ref;
+use crate::config::Access;
+use crate::machine::Machine;
+use crate::machine::delivery::dedup::RequestSource;
+use crate::machine::store::queue_key::QueueKey;
+use crate::machine::store::records::{
+    Ending, Grant, Lock, Outcome, QueueEntry, Requester, Ticket, TicketAction, WaitQueue, Work,
+};
+use crate::machine::view::history::What;
+use crate::protocol::answer::{Answer, Event, Refusal};
+use crate::protocol::command::Life;
+use crate::protocol::lock_set::Parts;
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+/// The position of a claim with this many claims before it in each of its queues. A claim that is
+/// ahead in two queues counts twice. For a claim for any of several locks only the shortest queue
+/// matters.
+pub(in crate::machine) fn position_behind(before: impl Iterator<Item = u64>, any: bool) -> u64 {
+    1 + if any {
+        before.min().unwrap_or(0)
+    } else {
+        before.sum::<u64>()
+    }
+}
+
+impl Machine {
+    /// Whether the claim still waits, or its offer is still valid.
+    pub(in crate::machine) fn is_ticket_alive(&self, ticket: &Ticket) -> bool {
+        ticket.deadline > self.stamp
+            && ticket.session().is_none_or(|at| self.is_session_alive(at))
+            && self.is_convertible(ticket)
+    }
+
+    /// Whether the grant that the claim converts still holds. True for other claims.
+    fn is_convertible(&self, ticket: &Ticket) -> bool {
+        let grant = ticket.converts().map(|at| self.grants.at(at));
+        grant.is_none_or(|grant| self.is_alive(grant))
+    }
+
+    /// The locks that a claim waits for, in the order of keys.
+    pub(in crate::machine) fn wanted_by(&self, ticket: &Ticket) -> impl Iterator<Item = Wanted> {
+        self.queues.entries_of(ticket).map(|(_, entry)| Wanted {
+            lock: self.queues.at(entry.queue).lock,
+            packed_mode: entry.packed_mode,
+            old: entry.old,
+        })
+    }
+
+    /// The keys and modes that a waiting claim named.
+    pub(in crate::machine) fn parts_wanted(&self, ticket: &Ticket) -> Parts {
+        if let Some(asked) = ticket.asked() {
+            return asked.clone();
+        }
+        let wanted = self.wanted_by(ticket);
+        Parts::sorted(wanted.map(|wanted| self.locks.part(wanted.lock, wanted.packed_mode)))
+    }
+
+    /// The position of a waiting claim.
+    pub(in crate::machine) fn position(&self, ticket: &Ticket) -> u64 {
+        let entries = self.queues.entries_of(ticket);
+        let before = entries.map(|(at, _)| u64::from(self.queues.rank(at)));
+        position_behind(before, ticket.wants_any())
+    }
+
+    /// The answer to a claim that waits.
+    pub(in crate::machine) fn queued(&self, ticket: &Ticket) -> Answer {
+        let (ticket, position) = (ticket.id, self.position(ticket));
+        Answer::Queued { ticket, position }
+    }
+
+    /// The claim that this queue entry belongs to.
+    pub(in crate::machine) fn ticket_at(&self, at: Ref<QueueEntry>) -> &Ticket {
+        self.tickets.at(self.queues.entry(at).ticket)
+    }
+
+    /// The turn of the claim at this entry, which orders the queue.
+    pub(in crate::machine) fn queue_key_at(&self, at: Ref<QueueEntry>) -> QueueKey {
+        self.ticket_at(at).queue_key()
+    }
+
+    /// Adds a claim to the queues of its locks, and answers with its position. `wanted` is in the
+    /// order of keys.
+    pub(in crate::machine) fn enqueue(
+        &mut self,
+        wanted: &[Wanted],
+        (id, zone): (TicketId, ZoneId),
+        wait_ms: u64,
+        action: TicketAction,
+        from: RequestSource,
+    ) -> (Answer, Option<Outcome>) {
+        let at = self.tickets.vacant();
+        let requester = match from {
+            RequestSource::Anonymous => Requester::Anonymous,
+            RequestSource::Key(request) => Requester::Key(request),
+            RequestSource::Session(session, seq) => Requester::Session {
+                session,
+                seq,
+                beside: RingLinks::alone(at),
+            },
+        };
+        let ticket = Ticket {
+            id,
+            zone,
+            entries: None,
+            action,
+            since: self.stamp,
+            deadline: self.stamp.plus(Duration::from_millis(wait_ms)),
+            offered: false,
+            callers: None,
+            requester,
+        };
+        self.tickets.insert(ticket, &mut self.sessions);
+        let mut next = None;
+        for wanted in wanted.iter().rev().copied() {
+            next = Some(self.stand(at, wanted, next));
+        }
+        self.tickets.change(at, |ticket| ticket.entries = next);
+        let ticket = self.tickets.at(at);
+        self.users.count(ticket.user(), self.locks_counted(ticket));
+        self.note_ticket(at, What::Waits);
+        (self.queued(self.tickets.at(at)), Some(Outcome::Waits(at)))
+    }
+
+    /// Adds a claim to the queue of a lock. `next` is its entry for the next lock.
+    pub(in crate::machine) fn stand(
+        &mut self,
+        ticket: Ref<Ticket>,
+        wanted: Wanted,
+        next: Option<Ref<QueueEntry>>,
+    ) -> Ref<QueueEntry> {
+        self.queues
+            .insert((ticket, wanted), next, &self.tickets, &mut self.locks)
+    }
+
+    /// Removes an entry from its queue, and marks the lock for [`Self::wake`].
+    fn step_out(&mut self, at: Ref<QueueEntry>, offered: bool) {
+        let lock_at = self.queues.step_out(at, offered, &mut self.locks);
+        self.reopen_groups_at(lock_at);
+        self.woken.push_back(lock_at);
+    }
+
+    /// Serves the first claim of a queue if it is first in all of its queues and fits, or if its
+    /// wait is over. [`Self::wake`] calls this, and the locks are marked for it.
+    pub(in crate::machine) fn serve(
+        &mut self,
+        queue_at: Ref<WaitQueue>,
+        dead_are_free: bool,
+        events: &mut Vec<Event>,
+    ) {
+        let Some(front) = self.queues.front(self.queues.at(queue_at)) else {
+            return;
+        };
+        let at = self.queues.entry(front).ticket;
+        self.recheck_early(at);
+        let alive = self.is_ticket_alive(self.tickets.at(at)) || self.extend_wait(at);
+        let ticket = self.tickets.at(at);
+        if alive && ticket.is_passed_over() {
+            return; // and so is each claim behind it
+        }
+        if let Some(asked) = ticket.asked().filter(|_| alive).cloned() {
+            return self.serve_indirect(queue_at, (at, &asked), events);
+        }
+        let beyond = self.beyond(ticket);
+        let again = self.again_in_front(ticket);
+        let stuck = self.stuck_in_front(ticket);
+        let is_due = beyond.is_some() || again.is_some() || stuck.is_some() || self.is_next(ticket);
+        if alive && !is_due {
+            return;
+        }
+        if !self.has_room_for(at, dead_are_free && !alive) {
+            self.defer(queue_at);
+            return;
+        }
+        if !alive {
+            self.fail(at, events);
+        } else if let Some(again) = again {
+            self.enter_from_queue(at, again, events);
+        } else if self.shared.access(self.tickets.at(at).zone) == Access::Frozen {
+            self.end_ticket(at, Refusal::ZoneClosed, events);
+        } else if let Some(capacity) = beyond {
+            self.end_ticket(at, Refusal::HasCapacity { capacity }, events);
+        } else if let Some(by) = stuck {
+            self.end_ticket(at, Refusal::UpgradeDeadlock { by }, events);
+        } else if self.needs_no_offer(at) {
+            self.choose(at);
+            self.grant_ticket(at, events);
+        } else if self.is_there(at, events) {
+            self.choose(at);
+            self.offer(at);
+            let ticket = self.tickets.at(at).id;
+            events.push(Event::Offered { ticket });
+        }
+    }
+
+    /// The capacity of a lock that was reduced below what this claim waits for. The claim would
+    /// wait forever.
+    fn beyond(&self, ticket: &Ticket) -> Option<u32> {
+        self.wanted_by(ticket).find_map(|wanted| {
+            let n = wanted.packed_mode.permits()?;
+            let capacity = self.locks.capacity(self.locks.at(wanted.lock))?;
+            (n > capacity).then_some(capacity)
+        })
+    }
+
+    /// Whether a claim is first in all of its queues and fits. For a claim for any of several
+    /// locks, one queue is enough.
+    pub(in crate::machine) fn is_next(&self, ticket: &Ticket) -> bool {
+        let queue_key = ticket.queue_key();
+        let mut wanted = self.wanted_by(ticket);
+        let is_first = |wanted| self.is_first(queue_key, wanted);
+        if ticket.wants_any() {
+            wanted.any(is_first)
+        } else {
+            wanted.all(is_first)
+        }
+    }
+
+    /// The number of locks that a claim waits for.
+    pub(in crate::machine) fn keys_wanted(&self, at: Ref<Ticket>) -> usize {
+        self.queues.entries_of(self.tickets.at(at)).count()
+    }
+
+    /// The number of locks to process when a claim is served. A conversion grants all locks of its
+    /// grant again.
+    pub(in crate::machine) fn keys_touched(&self, at: Ref<Ticket>) -> usize {
+        let converts = self.tickets.at(at).converts();
+        converts.map_or_else(
+            || self.keys_wanted(at),
+            |grant| self.grants.keys_held(grant),
+        )
+    }
+
+    pub(in crate::machine) fn defer(&mut self, queue_at: Ref<WaitQueue>) {
+        if !self.queues.set_in_work(queue_at, true) {
+            self.leave_over(Work::Queue(queue_at));
+        }
+    }
+
+    /// Removes offers that were not confirmed in time, so that they block no claim. They are first
+    /// in their queue, ordered by their end.
+    pub(in crate::machine) fn drop_dead_offers(
+        &mut self,
+        queue_at: Ref<WaitQueue>,
+        events: &mut Vec<Event>,
+    ) {
+        while let Some(first) = self.queues.first(self.queues.at(queue_at)) {
+            let at = self.queues.entry(first).ticket;
+            let ticket = self.tickets.at(at);
+            let is_due = ticket.offered && !self.is_ticket_alive(ticket);
+            if !is_due || !self.has_room_for(at, true) {
+                return;
+            }
+            self.fail(at, events);
+        }
+    }
+
+    /// Offers its locks to a claim and reserves them. The claim may have lost its client, so its
+    /// server is asked (rule 32).
+    pub(in crate::machine) fn offer(&mut self, at: Ref<Ticket>) {
+        let ticket = self.tickets.at(at);
+        assert!(!ticket.offered, "locks are offered once to the same caller");
+        let until = ticket.offer_ends(self.stamp);
+        self.rejoin_queue(at, |ticket| ticket.be_offered(until));
+    }
+
+    /// Removes a claim from its queues, changes it, and adds it again at its new position. Marks
+    /// its locks for [`Self::wake`].
+    pub(in crate::machine) fn rejoin_queue(
+        &mut self,
+        at: Ref<Ticket>,
+        change: impl FnOnce(&mut Ticket),
+    ) {
+        let ticket = self.tickets.at(at);
+        let was_offered = ticket.offered;
+        let entries: Vec<Ref<QueueEntry>> =
+            self.queues.entries_of(ticket).map(|(at, _)| at).collect();
+        entries
+            .iter()
+            .for_each(|at| self.step_out(*at, was_offered));
+        self.tickets.change(at, change);
+        for at in entries {
+            self.queues.step_in(at, &self.tickets, &mut self.locks);
+        }
+    }
+
+    /// Turns a waiting claim into a grant, whose ttl starts at once. A static grant lives with its
+    /// session if no client could be told of it. The caller must then call [`Self::wake`].
+    pub(in crate::machine) fn grant_ticket(
+        &mut self,
+        at: Ref<Ticket>,
+        events: &mut Vec<Event>,
+    ) -> Answer {
+        let has_callers = self.has_callers(at);
+        let ticket = self.tickets.at(at);
+        let wanted: Vec<Wanted> = self.wanted_by(ticket).collect();
+        let ticket = self.leave(at);
+        let (session, request, told) = (ticket.session(), ticket.request(), ticket.told());
+        let grant = match ticket.action {
+            TicketAction::Convert(old) => self.replace(old, &wanted, request, events),
+            TicketAction::Take(mut options) => {
+                if !has_callers && session.is_some() {
+                    options.life = Life::Session;
+                }
+                let terms = GrantTerms {
+                    zone: ticket.zone,
+                    options,
+                    deadline: None,
+                    session,
+                    request,
+                    told,
+                    is_reserved: ticket.offered,
+                };
+                self.grant(&wanted, terms)
+            }
+        };
+        self.end_granted((ticket.id, &ticket.requester), grant, events)
+    }
+
+    /// Ends a served ticket, and answers with its grant.
+    pub(in crate::machine) fn end_granted(
+        &mut self,
+        (ticket, requester): (TicketId, &Requester),
+        grant: Ref<Grant>,
+        events: &mut Vec<Event>,
+    ) -> Answer {
+        let fence = self.grants.at(grant).fence;
+        self.conclude(requester, Outcome::Granted { fence });
+        let answer = Answer::Granted(self.describe(grant, self.parts_held(grant), false));
+        events.push(Event::Ended {
+            ticket,
+            answer: answer.clone(),
+        });
+        answer
+    }
+
+    /// Ends a ticket whose wait is over, with the reason. If only its offer is over, or its server
+    /// left the cluster, the claim is passed over. A worker stays until its search is finished. The
+    /// caller must then call [`Self::wake`].
+    pub(in crate::machine) fn fail(&mut self, at: Ref<Ticket>, events: &mut Vec<Event>) {
+        if self.extend_wait(at) {
+            return;
+        }
+        self.note_silence(at);
+        if self.outlives_deadline(self.tickets.at(at)) {
+            return self.lack_caller(at, events);
+        }
+        let refusal = self.why_over(self.tickets.at(at));
+        self.end_ticket(at, refusal, events);
+    }
+
+    /// The reason why a ticket's wait is over.
+    pub(in crate::machine) fn why_over(&self, ticket: &Ticket) -> Refusal {
+        let session = ticket.session();
+        let ending = session.and_then(|session| self.sessions.at(session).ending);
+        let gone = session.is_some_and(|session| !self.is_session_alive(session));
+        match (gone, ending) {
+            (true, Some(Ending::Closed)) => Refusal::Cancelled,
+            (true, Some(Ending::Killed)) => Refusal::SessionKilled,
+            (true, Some(Ending::Expired) | None) => Refusal::SessionGone,
+            (false, _) if !self.is_convertible(ticket) => Refusal::NotHeld,
+            (false, _) if self.ends_early(ticket) => Refusal::Cancelled,
+            (false, _) if ticket.asked().is_some_and(Parts::is_for_item) => Refusal::NoItem,
+            (false, _) => Refusal::WaitTimeout {
+                by: self.blockers(
+                    ticket.queue_key(),
+                    ticket.converts(),
+                    self.wanted_by(ticket),
+                ),
+            },
+        }
+    }
+
+    /// Ends a ticket without a grant. The caller must then call [`Self::wake`].
+    pub(in crate::machine) fn end_ticket(
+        &mut self,
+        at: Ref<Ticket>,
+        refusal: Refusal,
+        events: &mut Vec<Event>,
+    ) {
+        let ticket = self.leave(at);
+        let answer = Answer::Refused(refusal);
+        self.conclude(&ticket.requester, Outcome::Said(Box::new(answer.clone())));
+        if let Some(request) = ticket.request() {
+            self.forget_later(request);
+        }
+        events.push(Event::Ended {
+            ticket: ticket.id,
+            answer,
+        });
+    }
+
+    /// Removes a ticket from all tables, and marks its locks for [`Self::wake`].
+    pub(in crate::machine) fn leave(&mut self, at: Ref<Ticket>) -> Ticket {
+        self.note_ticket(at, What::Left);
+        let ticket = self.tickets.at(at);
+        self.users
+            .discount(ticket.user(), self.locks_counted(ticket));
+        let ticket = self.tickets.remove(at, &mut self.sessions);
+        let mut next = ticket.entries;
+        while let Some(at) = next {
+            next = self.give_up(at, ticket.offered, ticket.zone);
+        }
+        ticket
+    }
+
+    /// Removes a queue entry. Returns the claim's entry for its next lock.
+    pub(in crate::machine) fn give_up(
+        &mut self,
+        at: Ref<QueueEntry>,
+        offered: bool,
+        zone: ZoneId,
+    ) -> Option<Ref<QueueEntry>> {
+        self.step_out(at, offered);
+        self.queues.remove(at, zone)
+    }
+
+    /// The entries of a queue, in order.
+    pub(in crate::machine) fn entries_in(
+        &self,
+        queue: &WaitQueue,
+    ) -> impl Iterator<Item = (&Ticket, &QueueEntry)> {
+        self.entries_from(self.queues.first(queue))
+    }
+
+    /// The claims that wait for a lock, in order.
+    pub(in crate::machine) fn waiters(
+        &self,
+        lock: &Lock,
+    ) -> impl Iterator<Item = (&Ticket, &QueueEntry)> {
+        let queue = self.queues.of(lock);
+        self.entries_from(queue.and_then(|queue| self.queues.first(queue)))
+    }
+
+    /// This entry and those behind it.
+    pub(in crate::machine) fn entries_from(
+        &self,
+        first: Option<Ref<QueueEntry>>,
+    ) -> impl Iterator<Item = (&Ticket, &QueueEntry)> {
+        let all = core::iter::successors(first, |at| self.queues.behind(*at));
+        all.map(|at| (self.ticket_at(at), self.queues.entry(at)))
+    }
+}

@@ -1,0 +1,457 @@
+//! Answers as bytes: snapshots keep some of them for retries, and the digest has all of them.
+//!
+//! `kept!` lists what is in both, each with its number and its fields in order. The fields are a
+//! pattern when an answer is written, and an expression when it is read.
+
+use super::limits_and_items::FULL_NAME_BYTES_MAX;
+use super::primitives::{ReadResult, Reader, Writer};
+use super::records::{put_mode, take_key, take_mode, take_tags};
+use crate::base::ids::{Fence, ItemId, SessionId, TicketId, Version};
+use crate::base::limits::{
+    BLOCKERS_SHOWN_MAX, CYCLE_SHOWN_MAX, HOLDER_BYTES_MAX, IDENTIFIER_BYTES_MAX,
+    PRINCIPAL_BYTES_MAX, ZONE_NAME_BYTES_MAX,
+};
+use crate::machine::integrity::digest::{DigestInput, unfit};
+use crate::protocol::answer::{Answer, Blocker, LimitFull, Refusal, Table, UserFull};
+use crate::protocol::key::Key;
+use crate::protocol::schema::schema;
+use crate::protocol::tags::Tags;
+use alloc::boxed::Box;
+use alloc::string::String;
+use alloc::vec::Vec;
+use bytes::Bytes;
+
+/// A part of an answer that snapshots keep.
+pub(in crate::machine) trait SnapshotField: Sized {
+    fn put(&self, to: &mut Writer<'_>);
+    fn take(from: &mut Reader<'_>) -> ReadResult<Self>;
+    fn hash(&self, to: &mut DigestInput<'_>);
+}
+
+macro_rules! kept {
+    (
+        $({ $($number:literal $variant:ident $shape:tt = $($field:ident)*;)* })+
+        $enum:ident: $expected:literal;
+        put($to:ident) { $($put_others:tt)* }
+        take($from:ident) { $($take_others:tt)* }
+        hash($digest:ident) { $($hash_others:tt)* }
+    ) => {
+        impl SnapshotField for $enum {
+            fn put(&self, $to: &mut Writer<'_>) {
+                match self {
+                    $($($enum::$variant $shape => {
+                        $to.u8($number);
+                        $($field.put($to);)*
+                    })*)+
+                    $($put_others)*
+                }
+            }
+
+            fn take($from: &mut Reader<'_>) -> ReadResult<Self> {
+                Ok(match $from.u8()? {
+                    $($($number => {
+                        $(let $field = SnapshotField::take($from)?;)*
+                        $enum::$variant $shape
+                    })*)+
+                    $($take_others)*
+                    other => return $from.bad(1, $expected, other.into()),
+                })
+            }
+
+            fn hash(&self, $digest: &mut DigestInput<'_>) {
+                match self {
+                    $($($enum::$variant $shape => {
+                        $digest.kind($number);
+                        $($field.hash($digest);)*
+                    })*)+
+                    $($hash_others)*
+                }
+            }
+        }
+    };
+}
+
+schema! { kept [kept!] {
+    {
+        10 Refused(refusal) = refusal;
+        13 Forced { fence, holder, remaining_ms, hard: true } = fence holder remaining_ms;
+        17 Forced { fence, holder, remaining_ms, hard: false } = fence holder remaining_ms;
+    }
+    Answer: "an answer that is kept";
+    put(to) {
+        Self::Killed {
+            session,
+            identifier,
+            remaining_ms,
+        } => {
+            to.u8(16);
+            session.put(to);
+            to.string(identifier);
+            remaining_ms.put(to);
+        }
+        Self::Configured { .. } => panic!("{BESIDE}"),
+        Self::Granted(_)
+        | Self::Queued { .. }
+        | Self::Offered { .. }
+        | Self::Released { .. }
+        | Self::Renewed { .. }
+        | Self::KeptAlive { .. } => panic!("an answer that changes later is never kept as a copy"),
+    }
+    take(from) {
+        16 => Self::Killed {
+            session: SnapshotField::take(from)?,
+            identifier: Bytes::copy_from_slice(from.string(IDENTIFIER_BYTES_MAX)?),
+            remaining_ms: SnapshotField::take(from)?,
+        },
+    }
+    hash(to) {
+        Self::Killed {
+            session,
+            identifier,
+            remaining_ms,
+        } => {
+            to.kind(16);
+            session.hash(to);
+            remaining_ms.hash(to);
+            to.bytes(identifier);
+        }
+        Self::Granted(grant) => to.granted(grant),
+        Self::Queued { ticket, position } => {
+            to.kind(2);
+            ticket.hash(to);
+            position.hash(to);
+        }
+        Self::Offered { ticket } => {
+            to.kind(3);
+            ticket.hash(to);
+        }
+        Self::Released {
+            fence,
+            already,
+            entered,
+        } => {
+            to.kind(4);
+            fence.hash(to);
+            already.hash(to);
+            entered.hash(to);
+        }
+        Self::Renewed {
+            fence,
+            ttl_ms,
+            revoked_ms,
+            renewal,
+            remaining_ms,
+        } => {
+            to.kind(5);
+            fence.hash(to);
+            ttl_ms.hash(to);
+            to.later(1, *revoked_ms);
+            to.later(2, renewal.map(u64::from));
+            to.later(3, *remaining_ms);
+        }
+        Self::KeptAlive {
+            session,
+            ttl_ms,
+            taken,
+        } => {
+            to.kind(8);
+            session.hash(to);
+            ttl_ms.hash(to);
+            for taken in taken {
+                taken.fence.hash(to);
+                to.later(1, Some(taken.remaining_ms).filter(|left| *left > 0));
+            }
+        }
+        Self::Configured { mark } => {
+            to.kind(11);
+            to.mark(*mark);
+        }
+    }
+}}
+
+const BESIDE: &str = "the configuration itself tells the answers to its changes";
+
+kept! {
+    {
+        1 Held { by } = by;
+        2 WaitTimeout { by } = by;
+        3 Cancelled {} = ;
+        4 NotHeld {} = ;
+        5 NotLeased {} = ;
+        6 NoSuchTicket {} = ;
+        7 SessionGone {} = ;
+        8 IdentifierInUse {} = ;
+        9 SessionBusy {} = ;
+        10 Forgotten {} = ;
+        11 RequestIdReused {} = ;
+        12 Quota { what } = what;
+        16 HasCapacity { capacity } = capacity;
+        17 NoPermits {} = ;
+        18 NotCovered { by } = by;
+        19 FenceChanged { by } = by;
+        20 Entered { entered } = entered;
+        21 Converting {} = ;
+        22 UpgradeDeadlock { by } = by;
+        28 Deadlock { by } = by;
+        29 SearchLimit {} = ;
+        31 SessionKilled {} = ;
+        32 NoSuchSession {} = ;
+        33 Revoked {} = ;
+        34 Tainted { taints } = taints;
+        35 VersionMoved { now } = now;
+        36 FenceBehind { gate } = gate;
+        37 ZoneClosed {} = ;
+        40 UserFull(full) = full;
+        41 Limited { limit, by } = limit by;
+        42 NoSuchLimit {} = ;
+        43 GroupInUse { by } = by;
+        44 OtherGroup {} = ;
+        45 NoItem {} = ;
+        46 NoSuchItem {} = ;
+        47 ItemTaken {} = ;
+    }
+    Refusal: "a refusal: 1 to 12, 16 to 22, 28, 29, 31 to 37, 40 to 47";
+    put(to) {
+        Self::ConfigMoved { .. } | Self::ConfigUnfit { .. } => panic!("{BESIDE}"),
+        Self::Over => panic!("a retry whose grant has ended is answered anew each time"),
+        Self::Outdated => panic!("a command that came too late is proposed again"),
+        Self::Invalid { .. } => panic!("a command that is not valid is never remembered"),
+    }
+    take(from) {}
+    hash(to) {
+        // The text does not count, because a later version may improve it.
+        Self::Invalid { .. } => to.kind(13),
+        Self::ConfigMoved { now } => {
+            to.kind(14);
+            to.mark(*now);
+        }
+        Self::ConfigUnfit { why } => {
+            to.kind(15);
+            to.kind(unfit(*why));
+        }
+        Self::Over => to.kind(38),
+        Self::Outdated => to.kind(39),
+    }
+}
+
+macro_rules! numbers {
+    ($($type:ty: $width:ident $value:ident => $number:expr, $read:expr;)*) => {
+        $(impl SnapshotField for $type {
+            fn put(&self, to: &mut Writer<'_>) {
+                let $value = *self;
+                to.$width($number);
+            }
+
+            fn take(from: &mut Reader<'_>) -> ReadResult<Self> {
+                from.$width().map($read)
+            }
+
+            fn hash(&self, to: &mut DigestInput<'_>) {
+                let $value = *self;
+                to.number(u64::from($number));
+            }
+        })*
+    };
+}
+
+numbers! {
+    u32: u32 value => value, |number| number;
+    u64: u64 value => value, |number| number;
+    Fence: u64 value => value.get(), Self::new;
+    ItemId: u64 value => value.get(), Self::new;
+    TicketId: u64 value => value.get(), Self::new;
+    Version: u64 value => value.get(), Self::new;
+}
+
+impl SnapshotField for SessionId {
+    fn put(&self, to: &mut Writer<'_>) {
+        to.u128(self.get());
+    }
+
+    fn take(from: &mut Reader<'_>) -> ReadResult<Self> {
+        from.u128().map(Self::new)
+    }
+
+    fn hash(&self, to: &mut DigestInput<'_>) {
+        to.session(Some(*self));
+    }
+}
+
+impl SnapshotField for Option<u64> {
+    fn put(&self, to: &mut Writer<'_>) {
+        to.option(*self);
+    }
+
+    fn take(from: &mut Reader<'_>) -> ReadResult<Self> {
+        from.option()
+    }
+
+    fn hash(&self, to: &mut DigestInput<'_>) {
+        to.option(*self);
+    }
+}
+
+/// The name of a holder.
+impl SnapshotField for Bytes {
+    fn put(&self, to: &mut Writer<'_>) {
+        to.short_string(self);
+    }
+
+    fn take(from: &mut Reader<'_>) -> ReadResult<Self> {
+        from.short_string(HOLDER_BYTES_MAX)
+            .map(Self::copy_from_slice)
+    }
+
+    fn hash(&self, to: &mut DigestInput<'_>) {
+        to.bytes(self);
+    }
+}
+
+impl SnapshotField for Tags {
+    fn put(&self, to: &mut Writer<'_>) {
+        to.string(self.as_bytes());
+    }
+
+    fn take(from: &mut Reader<'_>) -> ReadResult<Self> {
+        take_tags(from).map(Self::copied)
+    }
+
+    fn hash(&self, to: &mut DigestInput<'_>) {
+        to.bytes(self.as_bytes());
+    }
+}
+
+impl SnapshotField for Table {
+    fn put(&self, to: &mut Writer<'_>) {
+        to.u8(self.number());
+    }
+
+    fn take(from: &mut Reader<'_>) -> ReadResult<Self> {
+        from.one_of(&Self::ALL, Self::number, "a table, 1 to 14")
+    }
+
+    fn hash(&self, to: &mut DigestInput<'_>) {
+        to.kind(self.number());
+    }
+}
+
+impl SnapshotField for Box<UserFull> {
+    fn put(&self, to: &mut Writer<'_>) {
+        self.max.put(to);
+        to.short_string(self.user.as_bytes());
+        to.short_string(self.zone.as_bytes());
+    }
+
+    fn take(from: &mut Reader<'_>) -> ReadResult<Self> {
+        Ok(Self::new(UserFull {
+            max: SnapshotField::take(from)?,
+            user: take_text(from, PRINCIPAL_BYTES_MAX)?,
+            zone: take_text(from, ZONE_NAME_BYTES_MAX)?,
+        }))
+    }
+
+    fn hash(&self, to: &mut DigestInput<'_>) {
+        self.max.hash(to);
+        to.bytes(self.user.as_bytes());
+        to.bytes(self.zone.as_bytes());
+    }
+}
+
+impl SnapshotField for bool {
+    fn put(&self, to: &mut Writer<'_>) {
+        to.bool(*self);
+    }
+
+    fn take(from: &mut Reader<'_>) -> ReadResult<Self> {
+        from.bool()
+    }
+
+    fn hash(&self, to: &mut DigestInput<'_>) {
+        to.kind((*self).into());
+    }
+}
+
+/// The name of a limit or an override.
+impl SnapshotField for String {
+    fn put(&self, to: &mut Writer<'_>) {
+        to.short_string(self.as_bytes());
+    }
+
+    fn take(from: &mut Reader<'_>) -> ReadResult<Self> {
+        take_text(from, FULL_NAME_BYTES_MAX)
+    }
+
+    fn hash(&self, to: &mut DigestInput<'_>) {
+        to.bytes(self.as_bytes());
+    }
+}
+
+impl SnapshotField for Box<LimitFull> {
+    fn put(&self, to: &mut Writer<'_>) {
+        to.string(self.counter.as_bytes());
+        self.max.put(to);
+        self.used.put(to);
+    }
+
+    fn take(from: &mut Reader<'_>) -> ReadResult<Self> {
+        Ok(Self::new(LimitFull {
+            counter: Key::copied(take_key(from)?),
+            max: SnapshotField::take(from)?,
+            used: SnapshotField::take(from)?,
+        }))
+    }
+
+    fn hash(&self, to: &mut DigestInput<'_>) {
+        to.bytes(self.counter.as_bytes());
+        self.max.hash(to);
+        self.used.hash(to);
+    }
+}
+
+pub(super) fn take_text(from: &mut Reader<'_>, len_max: usize) -> ReadResult<String> {
+    let bytes = from.short_string(len_max)?;
+    match core::str::from_utf8(bytes) {
+        Ok(text) => Ok(text.into()),
+        Err(_) => from.bad(bytes.len(), "a text", 0),
+    }
+}
+
+impl SnapshotField for Vec<Blocker> {
+    fn put(&self, to: &mut Writer<'_>) {
+        let Ok(count) = u8::try_from(self.len()) else {
+            panic!("a refusal names few blockers");
+        };
+        to.u8(count);
+        for blocker in self {
+            blocker.fence.put(to);
+            put_mode(to, blocker.mode);
+            blocker.holder.put(to);
+            blocker.delay_ms.put(to);
+        }
+    }
+
+    fn take(from: &mut Reader<'_>) -> ReadResult<Self> {
+        let count = from.u8()?;
+        if usize::from(count) > BLOCKERS_SHOWN_MAX.max(CYCLE_SHOWN_MAX) {
+            return from.bad(1, "as many blockers as are shown", count.into());
+        }
+        let blocker = |_| {
+            Ok(Blocker {
+                fence: SnapshotField::take(from)?,
+                mode: take_mode(from)?,
+                holder: SnapshotField::take(from)?,
+                delay_ms: SnapshotField::take(from)?,
+            })
+        };
+        (0..count).map(blocker).collect()
+    }
+
+    fn hash(&self, to: &mut DigestInput<'_>) {
+        for blocker in self {
+            blocker.holder.hash(to);
+            blocker.fence.hash(to);
+            to.later(9, blocker.delay_ms);
+            to.mode(blocker.mode);
+        }
+    }
+}

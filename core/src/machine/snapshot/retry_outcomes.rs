@@ -1,0 +1,77 @@
+//! Stored answers to retries, as bytes.
+
+use super::answer_codec::SnapshotField;
+use super::primitives::{ReadResult, Reader, Writer};
+use crate::base::ids::{Fence, RequestSeq};
+use crate::base::limits::SESSION_WINDOW;
+use crate::machine::store::records::{Numbered, Outcome};
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+
+impl Outcome {
+    pub(super) fn put(&self, to: &mut Writer<'_>) {
+        match self {
+            Self::Open => panic!("a request is decided within its entry"),
+            Self::Granted { fence } => {
+                to.u8(1);
+                to.u64(fence.get());
+            }
+            Self::Waits(ticket) => {
+                to.u8(2);
+                to.name(*ticket);
+            }
+            Self::Released {
+                fence,
+                already,
+                entered,
+            } => {
+                to.u8(3);
+                to.u64(fence.get());
+                to.bool(*already);
+                to.u32(*entered);
+            }
+            Self::Said(answer) => {
+                to.u8(4);
+                answer.put(to);
+            }
+        }
+    }
+
+    pub(super) fn take(from: &mut Reader<'_>) -> ReadResult<Self> {
+        Ok(match from.u8()? {
+            1 => Self::Granted {
+                fence: Fence::new(from.u64()?),
+            },
+            2 => Self::Waits(from.name()?),
+            3 => Self::Released {
+                fence: Fence::new(from.u64()?),
+                already: from.bool()?,
+                entered: from.u32()?,
+            },
+            4 => Self::Said(Box::new(SnapshotField::take(from)?)),
+            other => return from.bad(1, "an outcome, 1 to 4", other.into()),
+        })
+    }
+}
+
+/// Writes the stored answers of a session.
+pub(super) fn put_answers(to: &mut Writer<'_>, answers: &[Numbered]) {
+    to.count(answers.len());
+    for answer in answers {
+        to.u64(answer.seq.get());
+        to.u64(answer.hash);
+        answer.outcome.put(to);
+    }
+}
+
+pub(super) fn take_answers(from: &mut Reader<'_>) -> ReadResult<Vec<Numbered>> {
+    let count = from.count(SESSION_WINDOW, "as many answers as a session's window")?;
+    let answer = |_| {
+        Ok(Numbered {
+            seq: RequestSeq::new(from.u64()?),
+            hash: from.u64()?,
+            outcome: Outcome::take(from)?,
+        })
+    };
+    (0..count).map(answer).collect()
+}

@@ -1,0 +1,266 @@
+//! Ready channels that wait at the lock which blocks them: the counter of a limit, or their own lock.
+//!
+//! The channels of a queue that wait at one lock form a group. Searches leave a closed group alone. When
+//! the lock may have room, the group is opened as a whole, and its channels stay where they are. A search
+//! closes it again. If many groups have to be opened at once, that is noted, and done in steps before
+//! the zone's next search.
+
+use super::ready_channels::Ready;
+use super::{Items, WorkQueue};
+use crate::base::hash::hash64;
+use crate::base::ids::ZoneId;
+use crate::collections::table::Ref;
+use crate::machine::integrity::audit::{Checked, must};
+use crate::machine::limit::{hash_of_counted, hash_of_limit};
+use crate::machine::store::queue_key::QueueKey;
+use crate::machine::work_queue::Item;
+use crate::protocol::key::Key;
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+
+/// The workers for which a lock has room.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub(in crate::machine) enum Room {
+    None,
+    /// Those that came before the claim which waits for the lock.
+    Before(QueueKey),
+    All,
+}
+
+/// The ready channels of a queue that wait at one lock. It has at least one.
+#[derive(Clone, Debug)]
+pub(in crate::machine) struct ChannelGroup {
+    pub(in crate::machine) zone: ZoneId,
+    pub(in crate::machine) queue: Box<str>,
+    pub(in crate::machine) blocker: Key,
+    /// It is at least the room that the lock has, unless a [`Reopening`] is pending. The group is open if
+    /// this is [`Room::All`].
+    pub(in crate::machine) room: Room,
+}
+
+/// The groups of a limit that a change concerns.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub(in crate::machine) enum Scope {
+    /// The channels leave all groups, because they may count in other counters.
+    Dissolve,
+    /// All groups are opened.
+    Limit,
+    /// The groups at the lock with this hash are opened.
+    Lock(u64),
+}
+
+/// Groups that have to be opened. A collision of hashes opens further ones, which changes no result.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub(in crate::machine) struct Reopening {
+    pub(in crate::machine) zone: ZoneId,
+    /// The hash of the limit's name. Its overrides have the same.
+    pub(in crate::machine) limit: u64,
+    pub(in crate::machine) scope: Scope,
+}
+
+/// A group in the index of all: its zone, the hash of its limit, whether it is open, the hash of its
+/// lock, and its slot.
+pub(super) type GroupEntry = (ZoneId, u64, bool, u64, u32);
+
+/// The hashes of a lock's limit, and of the lock.
+fn hashes_of(lock: &[u8]) -> (u64, u64) {
+    (hash_of_counted(lock), hash64(lock))
+}
+
+impl ChannelGroup {
+    fn entry(&self, at: Ref<Self>) -> GroupEntry {
+        let (limit, lock) = hashes_of(self.blocker.as_bytes());
+        (self.zone, limit, self.room == Room::All, lock, at.raw())
+    }
+}
+
+impl WorkQueue {
+    /// The groups that may have at least this room.
+    pub(crate) fn groups_with(&self, room: Room) -> impl Iterator<Item = Ref<ChannelGroup>> {
+        let all = self.groups_by_room.range((room, 0)..);
+        all.filter_map(|(_, slot)| Ref::from_raw(*slot))
+    }
+}
+
+impl Items {
+    pub(crate) const fn has_groups(&self) -> bool {
+        self.groups.len() > 0
+    }
+
+    pub(crate) fn group(&self, at: Ref<ChannelGroup>) -> &ChannelGroup {
+        self.groups.at(at)
+    }
+
+    /// Whether channels may wait at this lock.
+    pub(crate) fn has_group_at(&self, zone: ZoneId, lock: &[u8]) -> bool {
+        let (limit, lock) = hashes_of(lock);
+        [false, true].into_iter().any(|is_open| {
+            let entry = |slot| (zone, limit, is_open, lock, slot);
+            let mut all = self.group_index.range(entry(0)..=entry(u32::MAX));
+            all.next().is_some()
+        })
+    }
+
+    /// Whether groups of the zone may be closed, or have channels, without a reason.
+    pub(crate) fn has_reopening(&self, zone: ZoneId) -> bool {
+        self.next_reopening(zone).is_some()
+    }
+
+    /// Lets the channel of this next item wait at a lock, which has this room.
+    pub(crate) fn park(&mut self, at: Ref<Item>, blocker: &Key, room: Room) {
+        let item = self.table.at(at);
+        let queue = self.queues.get(item.zone, item.channel.queue());
+        let known = queue.and_then(|queue| queue.groups.get(blocker)).copied();
+        let group = known.unwrap_or_else(|| {
+            self.groups.insert(ChannelGroup {
+                zone: item.zone,
+                queue: item.channel.queue().into(),
+                blocker: blocker.clone(),
+                room,
+            })
+        });
+        match known {
+            Some(known) => self.set_room(known, room),
+            None => self.enlist_group(group),
+        }
+        self.mark(at, |marks| marks.group = Some(group));
+    }
+
+    /// Takes one channel out of a group, and returns its next item. The group ends with its last one.
+    pub(crate) fn shrink(&mut self, group: Ref<ChannelGroup>) -> Option<Ref<Item>> {
+        let oldest = self.parked.get(&group.raw()).and_then(Ready::oldest)?;
+        self.mark(oldest, |marks| marks.group = None);
+        Some(oldest)
+    }
+
+    pub(crate) fn set_room(&mut self, at: Ref<ChannelGroup>, room: Room) {
+        if self.groups.at(at).room != room {
+            self.delist_group(at);
+            self.groups.at_mut(at).room = room;
+            self.enlist_group(at);
+        }
+    }
+
+    fn enlist_group(&mut self, at: Ref<ChannelGroup>) {
+        let group = self.groups.at(at);
+        self.group_index.insert(group.entry(at));
+        if let Some(queue) = self.queues.named(group.zone, &group.queue) {
+            let queue = self.queues.at_mut(queue);
+            queue.groups.insert(group.blocker.clone(), at);
+            queue.groups_by_room.insert((group.room, at.raw()));
+        }
+    }
+
+    fn delist_group(&mut self, at: Ref<ChannelGroup>) {
+        let group = self.groups.at(at);
+        self.group_index.remove(&group.entry(at));
+        if let Some(queue) = self.queues.named(group.zone, &group.queue) {
+            let queue = self.queues.at_mut(queue);
+            queue.groups.remove(&group.blocker);
+            queue.groups_by_room.remove(&(group.room, at.raw()));
+        }
+    }
+
+    /// Removes a group if it is empty, and the reopenings that concern no other one.
+    pub(super) fn tidy_up_group(&mut self, at: Ref<ChannelGroup>) {
+        if self.parked.get(&at.raw()).is_some_and(Ready::is_empty) {
+            self.parked.remove(&at.raw());
+            self.delist_group(at);
+            let group = self.groups.remove(at);
+            let (zone, (limit, lock)) = (group.zone, hashes_of(group.blocker.as_bytes()));
+            for scope in [Scope::Dissolve, Scope::Limit, Scope::Lock(lock)] {
+                self.tidy_up_reopening(Reopening { zone, limit, scope });
+            }
+        }
+    }
+
+    /// Removes a reopening that has no group left.
+    fn tidy_up_reopening(&mut self, reopening: Reopening) {
+        if self.first_group_of(reopening).is_none()
+            && let Some(at) = self.pending.remove(&reopening)
+        {
+            self.reopenings.remove(at);
+        }
+    }
+
+    /// Opens the groups at a lock that may have more room.
+    pub(crate) fn reopen_at(&mut self, zone: ZoneId, lock: &[u8]) {
+        let (limit, lock) = hashes_of(lock);
+        let scope = Scope::Lock(lock);
+        let reopening = Reopening { zone, limit, scope };
+        // Usually there is only one.
+        if let Some(group) = self.first_group_of(reopening) {
+            self.set_room(group, Room::All);
+            self.note(reopening);
+        }
+    }
+
+    /// Notes that a limit or an override has changed.
+    pub(crate) fn reopen_limit(&mut self, zone: ZoneId, name: &str, scope: Scope) {
+        let limit = hash_of_limit(name);
+        self.note(Reopening { zone, limit, scope });
+    }
+
+    fn note(&mut self, reopening: Reopening) {
+        if self.first_group_of(reopening).is_some() {
+            let entry = self.pending.entry(reopening);
+            entry.or_insert_with(|| self.reopenings.insert(reopening));
+        }
+    }
+
+    fn first_group_of(
+        &self,
+        Reopening { zone, limit, scope }: Reopening,
+    ) -> Option<Ref<ChannelGroup>> {
+        let (includes_open, first, last) = match scope {
+            Scope::Dissolve => (true, 0, u64::MAX),
+            Scope::Limit => (false, 0, u64::MAX),
+            Scope::Lock(lock) => (false, lock, lock),
+        };
+        let all = (zone, limit, false, first, 0)..=(zone, limit, includes_open, last, u32::MAX);
+        let (.., slot) = self.group_index.range(all).next()?;
+        Ref::from_raw(*slot)
+    }
+
+    fn next_reopening(&self, zone: ZoneId) -> Option<Reopening> {
+        let (limit, scope) = (0, Scope::Dissolve);
+        let mut all = self.pending.range(Reopening { zone, limit, scope }..);
+        all.next().map(|(it, _)| *it).filter(|it| it.zone == zone)
+    }
+
+    /// Does one step of the zone's pending reopenings. Returns false if there is none.
+    pub(crate) fn continue_reopening(&mut self, zone: ZoneId) -> bool {
+        let Some(reopening) = self.next_reopening(zone) else {
+            return false;
+        };
+        match self.first_group_of(reopening) {
+            Some(group) if reopening.scope == Scope::Dissolve => {
+                self.shrink(group);
+            }
+            Some(group) => self.set_room(group, Room::All),
+            None => self.tidy_up_reopening(reopening),
+        }
+        true
+    }
+
+    /// Builds the indexes of groups, after their channels were added.
+    pub(super) fn rebuild_groups(&mut self) -> Checked {
+        let all: Vec<Ref<ChannelGroup>> = self.groups.iter().map(|(at, _)| at).collect();
+        for at in all {
+            let group = self.groups.at(at);
+            let queue = self.queue(group.zone, &group.queue);
+            let is_only = queue.is_some_and(|it| !it.groups.contains_key(&group.blocker));
+            let has_channels = self.parked.contains_key(&at.raw());
+            must(
+                is_only && has_channels,
+                "a group has the channels of a lock",
+            )?;
+            self.enlist_group(at);
+        }
+        for (at, reopening) in self.reopenings.iter() {
+            let is_only = self.pending.insert(*reopening, at).is_none();
+            must(is_only, "groups are opened once")?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,172 @@
+//! Ready channels in one order, as a search tree. Each node summarizes the verdicts of its subtree, so
+//! the first channel that a kind of worker has not rejected is found in as many steps as the tree is
+//! deep. The shape of the tree differs between servers, and no result depends on it. (Treaps: Seidel
+//! and Aragon, Randomized search trees, Algorithmica 16, 1996.)
+
+use super::worker_verdicts::{KindId, Verdicts};
+use crate::base::ids::ItemId;
+use crate::collections::table::Ref;
+use crate::machine::work_queue::Item;
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+use core::ops::{Bound, RangeBounds};
+
+/// The position of a ready channel in one order: a class, a number, and its next item.
+pub(super) type Rank = (u8, u64, ItemId);
+
+type Tree = Option<Box<Node>>;
+
+#[derive(Clone, Debug)]
+struct Node {
+    rank: Rank,
+    item: Ref<Item>,
+    /// The heavier node is above.
+    weight: u64,
+    own: Verdicts,
+    of_subtree: Verdicts,
+    before: Tree,
+    after: Tree,
+}
+
+/// The next items of some ready channels, by rank.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Ranked(Tree);
+
+impl Node {
+    fn side_of(&mut self, rank: Rank) -> &mut Tree {
+        if rank < self.rank {
+            &mut self.before
+        } else {
+            &mut self.after
+        }
+    }
+
+    fn summary(&self) -> Verdicts {
+        let below = [&self.before, &self.after].into_iter().flatten();
+        below.fold(self.own.clone(), |all, it| all.join(&it.of_subtree))
+    }
+
+    /// Returns whether the summary has changed. If not, those above it are still correct.
+    fn update_summary(&mut self) -> bool {
+        let summary = self.summary();
+        core::mem::replace(&mut self.of_subtree, summary) != self.of_subtree
+    }
+
+    fn summarized(mut self: Box<Self>) -> Tree {
+        self.update_summary();
+        Some(self)
+    }
+}
+
+/// The nodes before a rank, and the others.
+fn split(tree: Tree, rank: Rank) -> (Tree, Tree) {
+    let Some(mut node) = tree else {
+        return (None, None);
+    };
+    if node.rank < rank {
+        let (before, after) = split(node.after.take(), rank);
+        node.after = before;
+        (node.summarized(), after)
+    } else {
+        let (before, after) = split(node.before.take(), rank);
+        node.before = after;
+        (before, node.summarized())
+    }
+}
+
+fn merge(before: Tree, after: Tree) -> Tree {
+    match (before, after) {
+        (Some(mut before), Some(after)) if before.weight >= after.weight => {
+            before.after = merge(before.after.take(), Some(after));
+            before.summarized()
+        }
+        (before @ Some(_), Some(mut after)) => {
+            after.before = merge(before, after.before.take());
+            after.summarized()
+        }
+        (only, None) | (None, only) => only,
+    }
+}
+
+/// Returns whether the summary of the tree may have changed.
+fn insert(tree: &mut Tree, mut new: Box<Node>) -> bool {
+    if let Some(node) = tree.as_mut().filter(|node| node.weight >= new.weight) {
+        return insert(node.side_of(new.rank), new) && node.update_summary();
+    }
+    (new.before, new.after) = split(tree.take(), new.rank);
+    *tree = new.summarized();
+    true
+}
+
+/// Returns whether the summary of the tree may have changed.
+fn remove(tree: &mut Tree, rank: Rank) -> bool {
+    let Some(node) = tree else {
+        return false;
+    };
+    if node.rank != rank {
+        return remove(node.side_of(rank), rank) && node.update_summary();
+    }
+    *tree = merge(node.before.take(), node.after.take());
+    true
+}
+
+fn first(tree: &Tree, from: Bound<Rank>, kind: Option<KindId>) -> Option<&Node> {
+    let node = tree.as_deref().filter(|it| it.of_subtree.may_suit(kind))?;
+    if !(from, Bound::Unbounded).contains(&node.rank) {
+        return first(&node.after, from, kind);
+    }
+    first(&node.before, from, kind)
+        .or_else(|| node.own.may_suit(kind).then_some(node))
+        .or_else(|| first(&node.after, from, kind))
+}
+
+impl Ranked {
+    pub(super) const fn is_empty(&self) -> bool {
+        self.0.is_none()
+    }
+
+    /// Adds a channel. Clients must be unable to predict `weight`.
+    pub(super) fn insert(&mut self, rank: Rank, item: Ref<Item>, weight: u64, own: Verdicts) {
+        let new = Node {
+            rank,
+            item,
+            weight,
+            own,
+            of_subtree: Verdicts::default(),
+            before: None,
+            after: None,
+        };
+        insert(&mut self.0, Box::new(new));
+    }
+
+    pub(super) fn remove(&mut self, rank: Rank) {
+        remove(&mut self.0, rank);
+    }
+
+    /// The channels from a rank on, without those that this kind of worker has rejected.
+    pub(super) fn iter_from(
+        &self,
+        mut from: Bound<Rank>,
+        kind: Option<KindId>,
+    ) -> impl Iterator<Item = (Rank, Ref<Item>)> {
+        core::iter::from_fn(move || {
+            let node = first(&self.0, from, kind)?;
+            from = Bound::Excluded(node.rank);
+            Some((node.rank, node.item))
+        })
+    }
+
+    /// The content in order. `None` if a summary is wrong.
+    fn content(&self) -> Option<Vec<(Rank, Ref<Item>, &Verdicts)>> {
+        let next = |last: &&Node| first(&self.0, Bound::Excluded(last.rank), None);
+        let all = core::iter::successors(first(&self.0, Bound::Unbounded, None), next);
+        all.map(|it| (it.of_subtree == it.summary()).then_some((it.rank, it.item, &it.own)))
+            .collect()
+    }
+
+    /// Whether both trees have the same channels, and correct summaries.
+    pub(super) fn agrees_with(&self, other: &Self) -> bool {
+        let own = self.content();
+        own.is_some() && own == other.content()
+    }
+}

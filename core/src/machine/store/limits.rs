@@ -1,0 +1,309 @@
+//! Limits and their overrides, and the search for those that apply to a claim.
+//!
+//! Groups form a trie, with one step for each pair in the order of names. The overrides of a limit
+//! have a trie of their own. A search follows only the steps that the claim's pairs allow, so its
+//! cost does not depend on the number of limits. A node is known by the hash of its path alone: a
+//! collision costs a needless step, and changes no result.
+
+use super::per_zone::PerZone;
+use crate::base::ids::ZoneId;
+use crate::base::limits::CLAIM_LIMITS_MAX;
+use crate::base::name_pairs::RawPair;
+use crate::collections::hash_index::{Hasher, Index};
+use crate::collections::named_table::NamedTable;
+use crate::collections::table::Ref;
+use crate::machine::integrity::audit::{Checked, must};
+use crate::machine::limit::Limit;
+use crate::protocol::answer::{Refusal, Table};
+use crate::protocol::key::Key;
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
+use hashbrown::HashTable;
+use hashbrown::hash_table::Entry;
+
+/// A search begins with room for so many limits, because growing costs as much as finding one.
+const USUAL_LIMITS: usize = 16;
+
+/// The limits and overrides of all zones.
+#[derive(Debug, Default)]
+pub(in crate::machine) struct Rules {
+    table: NamedTable<Limit>,
+    /// The limits by the path of their group.
+    by_path: Index<Limit>,
+    /// The hashes of the nodes with further steps, each with the number of limits below it.
+    inner: HashTable<(u64, u32)>,
+    /// The slots of the overrides of each limit that has some, by the slot of the limit.
+    overrides: BTreeMap<u32, BTreeSet<u32>>,
+    counts: PerZone,
+}
+
+tables!(Rules in rules: NamedTable<Limit> { Limit in table });
+
+/// The path of the root of a trie: that of the overrides of a limit, or that of all limits. No name of
+/// a pair begins with the byte ff.
+fn root(overridden: Option<&str>) -> Vec<u8> {
+    let mut path = Vec::with_capacity(128);
+    if let Some(limit) = overridden {
+        path.push(0xff);
+        path.extend_from_slice(limit.as_bytes());
+        path.push(0);
+    }
+    path
+}
+
+/// The hashes of the nodes between the root and a limit, and that of its own node.
+fn nodes(hasher: Hasher, limit: &Limit) -> (Vec<u64>, u64) {
+    let (mut path, mut before) = (root(limit.overrides()), Vec::new());
+    for pair in limit.group.raw() {
+        pair.write(&mut path);
+        before.push(hasher.hash(limit.zone, &path));
+    }
+    let own = before.pop().unwrap_or_default();
+    (before, own)
+}
+
+/// A limit or an override that applies to a claim.
+pub(in crate::machine) struct Applying<'r> {
+    pub(in crate::machine) limit: &'r Limit,
+    /// The key of its counter for the claim's values.
+    pub(in crate::machine) counter: Key,
+    /// Whether overrides count instead.
+    pub(in crate::machine) is_replaced: bool,
+}
+
+/// A search in one trie.
+struct GroupSearch<'a, 'r> {
+    zone: ZoneId,
+    overridden: Option<&'r str>,
+    /// All pairs of the claim.
+    pairs: &'a [u8],
+    path: Vec<u8>,
+    /// Where the pairs begin in `path`.
+    root: usize,
+    /// The pairs of the claim that allowed the steps of `path`.
+    matched: Vec<RawPair<'a>>,
+    found: &'a mut Vec<Applying<'r>>,
+}
+
+impl Rules {
+    pub(crate) fn new(hasher: Hasher) -> Self {
+        Self {
+            table: NamedTable::new(hasher),
+            ..Self::default()
+        }
+    }
+
+    /// The number of limits and overrides of a zone.
+    pub(crate) fn count_in(&self, zone: ZoneId) -> usize {
+        self.counts.of(zone)
+    }
+
+    fn is_inner(&self, hash: u64) -> bool {
+        self.inner.find(hash, |(node, _)| *node == hash).is_some()
+    }
+
+    /// Whether a limit has overrides.
+    pub(crate) fn has_overrides(&self, limit: &Limit) -> bool {
+        let at = self.table.named(limit.zone, &limit.name);
+        at.is_some_and(|at| self.overrides.contains_key(&at.raw()))
+    }
+
+    /// The slot of the limit that an override belongs to.
+    fn slot_of_overridden(&self, limit: &Limit) -> Option<u32> {
+        self.table
+            .named(limit.zone, limit.overrides()?)
+            .map(Ref::raw)
+    }
+
+    fn at_node(&self, hash: u64, of: (ZoneId, Option<&str>, &[u8])) -> Option<Ref<Limit>> {
+        self.by_path.find(hash, |at| {
+            let limit = self.table.at(at);
+            (
+                limit.zone,
+                limit.overrides(),
+                limit.group.as_key().as_bytes(),
+            ) == of
+        })
+    }
+
+    /// The limit with the same group, or the override of the same limit with the same group.
+    pub(crate) fn with_group_of(&self, limit: &Limit) -> Option<&Limit> {
+        let (_, hash) = nodes(self.hasher(), limit);
+        let group = limit.group.as_key().as_bytes();
+        let found = self.at_node(hash, (limit.zone, limit.overrides(), group));
+        found.map(|at| self.table.at(at))
+    }
+
+    /// The limits and overrides that apply to a claim with these pairs. Overrides follow their limit.
+    pub(crate) fn applying(
+        &self,
+        zone: ZoneId,
+        pairs: &[u8],
+    ) -> Result<Vec<Applying<'_>>, Refusal> {
+        let mut found = Vec::new();
+        if self.counts.of(zone) > 0 {
+            found.reserve(USUAL_LIMITS);
+            self.search((zone, None), pairs, &mut found);
+        }
+        let what = Table::Applying;
+        let are_few = found.len() <= CLAIM_LIMITS_MAX;
+        are_few.then_some(found).ok_or(Refusal::Quota { what })
+    }
+
+    fn search<'r>(
+        &'r self,
+        (zone, overridden): (ZoneId, Option<&'r str>),
+        pairs: &[u8],
+        found: &mut Vec<Applying<'r>>,
+    ) {
+        let path = root(overridden);
+        let mut search = GroupSearch {
+            zone,
+            overridden,
+            pairs,
+            root: path.len(),
+            path,
+            matched: Vec::new(),
+            found,
+        };
+        self.step(&mut search, pairs);
+    }
+
+    /// Tries each pair of `later` as the next step, with any value and with its own.
+    fn step<'a, 'r>(&'r self, search: &mut GroupSearch<'a, 'r>, mut later: &'a [u8]) {
+        let len = search.path.len();
+        while let Some(pair) = RawPair::take(&mut later)
+            && search.found.len() <= CLAIM_LIMITS_MAX
+        {
+            search.matched.push(pair);
+            let steps = [pair.any(), pair];
+            for step in steps.iter().skip((pair == pair.any()).into()) {
+                step.write(&mut search.path);
+                let hash = self.hasher().hash(search.zone, &search.path);
+                let group = search.path.get(search.root..).unwrap_or_default();
+                if let Some(at) = self.at_node(hash, (search.zone, search.overridden, group)) {
+                    self.add_found(search, at);
+                }
+                if self.is_inner(hash) {
+                    self.step(search, later);
+                }
+                search.path.truncate(len);
+            }
+            search.matched.pop();
+        }
+    }
+
+    /// Adds the limit that a search has reached, and those of its overrides that apply.
+    fn add_found<'r>(&'r self, search: &mut GroupSearch<'_, 'r>, at: Ref<Limit>) {
+        let (limit, own) = (self.table.at(at), search.found.len());
+        search.found.push(Applying {
+            limit,
+            counter: Key::counter(&limit.name, search.matched.iter().copied()),
+            is_replaced: false,
+        });
+        if self.overrides.contains_key(&at.raw()) {
+            self.search((search.zone, Some(&limit.name)), search.pairs, search.found);
+            if let Some([overridden, _, ..]) = search.found.get_mut(own..) {
+                overridden.is_replaced = true;
+            }
+        }
+    }
+
+    /// Adds a limit whose group is not in use, or sets the maximum of the one with its name.
+    pub(crate) fn put(&mut self, limit: Limit) {
+        if let Some(at) = self.table.named(limit.zone, &limit.name) {
+            self.table.at_mut(at).max = limit.max;
+        } else {
+            let at = self.table.insert(limit);
+            self.enlist(at);
+        }
+    }
+
+    fn enlist(&mut self, at: Ref<Limit>) {
+        if let Some(limit) = self.slot_of_overridden(self.table.at(at)) {
+            self.overrides.entry(limit).or_default().insert(at.raw());
+        }
+        let (table, hasher) = (&self.table, self.table.hasher());
+        let (before, own) = nodes(hasher, table.at(at));
+        self.by_path
+            .insert(own, at, |at| nodes(hasher, table.at(at)).1);
+        for hash in before {
+            let node = self.inner.entry(hash, |node| node.0 == hash, |node| node.0);
+            node.or_insert((hash, 0)).get_mut().1 += 1;
+        }
+        self.counts.add(table.at(at).zone, 1);
+    }
+
+    /// Removes an override, or a limit with its overrides. Returns the number of those.
+    pub(crate) fn remove(&mut self, at: Ref<Limit>) -> usize {
+        let overrides = self.overrides.remove(&at.raw()).unwrap_or_default();
+        let all = overrides.iter().filter_map(|slot| Ref::from_raw(*slot));
+        all.chain([at]).for_each(|at| self.take(at));
+        overrides.len()
+    }
+
+    fn take(&mut self, at: Ref<Limit>) {
+        let limit = self.table.remove(at);
+        if let Some(slot) = self.slot_of_overridden(&limit)
+            && let Some(others) = self.overrides.get_mut(&slot)
+        {
+            others.remove(&at.raw());
+            if others.is_empty() {
+                self.overrides.remove(&slot);
+            }
+        }
+        let (before, own) = nodes(self.hasher(), &limit);
+        self.by_path.remove(own, at);
+        for hash in before {
+            let node = self.inner.entry(hash, |node| node.0 == hash, |node| node.0);
+            let Entry::Occupied(mut node) = node else {
+                panic!("the nodes that lead to a limit are counted");
+            };
+            node.get_mut().1 -= 1;
+            if node.get().1 == 0 {
+                node.remove();
+            }
+        }
+        self.counts.subtract(limit.zone, 1);
+    }
+
+    /// Builds the indexes, after a snapshot was read.
+    pub(crate) fn rebuild(&mut self) -> Checked {
+        must(self.table.rebuild_index(), "a limit is found by its name")?;
+        let all: Vec<Ref<Limit>> = self.table.iter().map(|(at, _)| at).collect();
+        for at in all {
+            let limit = self.table.at(at);
+            let is_unique = self.with_group_of(limit).is_none();
+            must(is_unique, "no two limits have the same group")?;
+            let mut overridden = limit.overrides().into_iter();
+            let has_limit = overridden.all(|name| self.table.named(limit.zone, name).is_some());
+            must(has_limit, "an override has a limit")?;
+            self.enlist(at);
+        }
+        Ok(())
+    }
+
+    /// Checks indexes and counts.
+    pub(crate) fn audit(&self) -> Checked {
+        let all = || self.table.iter().map(|(_, limit)| limit);
+        let zones = all().map(|limit| (limit.zone, 1));
+        must(self.counts.counts(zones), "zones count their limits")?;
+        let is_found = |limit: &Limit| {
+            self.with_group_of(limit)
+                .is_some_and(|it| it.name == limit.name)
+        };
+        let are_found = all().all(is_found) && self.by_path.len() == self.table.len();
+        must(are_found, "a limit is found by its group")?;
+        let listed: usize = self.overrides.values().map(BTreeSet::len).sum();
+        let are_listed = listed == all().filter_map(Limit::overrides).count();
+        must(are_listed, "a limit knows its overrides")?;
+        let steps: usize = all().map(|limit| limit.group.raw().skip(1).count()).sum();
+        let counted: u32 = self.inner.iter().map(|(_, count)| count).sum();
+        let are_counted = usize::try_from(counted) == Ok(steps);
+        must(are_counted, "the nodes that lead to a limit are counted")?;
+        must(
+            self.table.is_sound(|_| false),
+            "a limit is found by its name",
+        )
+    }
+}

@@ -1,0 +1,552 @@
+//! The records of the tables. Their sizes matter: each held lock takes one `Lock`, one `Hold` and
+//! one `Grant`.
+//!
+//! A claim is one record with a list of its keys: a `Grant` has `Hold`s, and a `Ticket` has
+//! `QueueEntry`s. Each of these is also in the ring of its lock or in its wait queue. `store.rs` has
+//! the tables.
+
+use super::holder_counts::{Conversions, HolderCounts, PackedMode};
+use super::queue_tree::TreeLinks;
+use crate::base::ids::{Fence, RequestId, RequestSeq, SessionId, TicketId, Version, ZoneId};
+use crate::base::limits::{GRACE, GRACE_INTERVAL};
+use crate::base::time::ClusterTime;
+use crate::collections::ring::RingLinks;
+use crate::collections::table::Ref;
+use crate::machine::delivery::session_connections::SessionConnections;
+use crate::machine::delivery::waiter_presence::Callers;
+use crate::protocol::answer::Answer;
+use crate::protocol::command::{CommandId, Life};
+use crate::protocol::lock_set::Parts;
+use alloc::boxed::Box;
+use alloc::collections::VecDeque;
+use alloc::vec::Vec;
+
+/// A key that is held or waited for. Other keys have no record.
+#[derive(Clone, Debug)]
+pub(in crate::machine) struct Lock {
+    pub(in crate::machine) key: Box<[u8]>,
+    pub(in crate::machine) zone: ZoneId,
+    /// The first hold in the ring of the lock's holds, which is ordered by fence.
+    pub(in crate::machine) holders: Option<Ref<Hold>>,
+    /// The wait queue. `None` if no claim waits.
+    pub(in crate::machine) queue: Option<Ref<WaitQueue>>,
+    /// How the lock is shared. `None` if it is not shared.
+    pub(in crate::machine) counts: Option<Ref<HolderCounts>>,
+}
+
+/// The data on a lock. It exists whether the lock has a record or not.
+#[derive(Clone, Debug)]
+pub(in crate::machine) struct LockMetadata {
+    pub(in crate::machine) zone: ZoneId,
+    pub(in crate::machine) key: Box<[u8]>,
+    pub(in crate::machine) version: Version,
+    /// The fence with which the value was written. Zero means none.
+    pub(in crate::machine) fence: Fence,
+    /// The highest fence that passed the lock's gate. Zero means that it has no gate.
+    pub(in crate::machine) gate: Fence,
+    pub(in crate::machine) value: Box<[u8]>,
+    pub(in crate::machine) labels: Box<[u8]>,
+    pub(in crate::machine) taints: Box<[u8]>,
+}
+
+/// A claim that holds its locks.
+#[derive(Clone, Debug)]
+pub(in crate::machine) struct Grant {
+    pub(in crate::machine) fence: Fence,
+    pub(in crate::machine) since: ClusterTime,
+    pub(in crate::machine) state: GrantState,
+    /// Empty if the holder is named by its session's identifier.
+    pub(in crate::machine) holder: Box<[u8]>,
+    pub(in crate::machine) zone: ZoneId,
+    /// The first in the list of its holds, by key. It is only `None` while a snapshot is being
+    /// read.
+    pub(in crate::machine) holds: Option<Ref<Hold>>,
+    /// The client's request key. It is kept as long as the grant lives.
+    pub(in crate::machine) request: Option<Ref<Request>>,
+    /// How often its session has entered it and not left it again. Zero means that it is not
+    /// re-entrant.
+    pub(in crate::machine) entered: u16,
+    /// How many milliseconds its locks stay unavailable if it is lost.
+    pub(in crate::machine) delay_ms: u16,
+    /// The user who acquired it, if any. A lost grant has none.
+    pub(in crate::machine) user: Option<Ref<User>>,
+}
+
+/// One key of a grant.
+#[derive(Clone, Debug)]
+pub(in crate::machine) struct Hold {
+    pub(in crate::machine) grant: Ref<Grant>,
+    pub(in crate::machine) lock: Ref<Lock>,
+    pub(in crate::machine) beside: RingLinks<Hold>,
+    /// The hold of the grant's next key.
+    pub(in crate::machine) next: Option<Ref<Hold>>,
+    pub(in crate::machine) packed_mode: PackedMode,
+}
+
+/// Whether a grant has a holder, and until when.
+#[derive(Clone, Debug)]
+pub(in crate::machine) enum GrantState {
+    Held(Expiry),
+    /// A static grant that its client can ask for again, with the answers that its client may have.
+    Told(Box<Told>),
+    /// An operator revoked it (rule 16).
+    Revoked(Box<Revoked>),
+    /// It was lost and has no holder. Until then it still excludes the claims that it excluded
+    /// before (rule 41).
+    Lost {
+        until: ClusterTime,
+    },
+}
+
+/// How long a grant lasts, as the client requested.
+#[derive(Clone, Debug)]
+pub(in crate::machine) enum Expiry {
+    Lease(Lease),
+    Session {
+        session: Ref<Session>,
+        beside: RingLinks<Grant>,
+    },
+    /// Usually without an end.
+    Static {
+        until: ClusterTime,
+    },
+}
+
+/// The term of a lease.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::machine) struct Lease {
+    pub(in crate::machine) deadline: ClusterTime,
+    pub(in crate::machine) ttl_ms: u32,
+    /// The number of its last renewal, or 0. `None` below `Level::SENDER_TIME`, and until the first
+    /// renewal from there on: uncounted renewals may have followed the grant.
+    pub(in crate::machine) renewal: Option<u32>,
+}
+
+/// A static grant, and the requests that were answered with it (`delivery/undelivered.rs`).
+#[derive(Clone, Debug)]
+pub(in crate::machine) struct Told {
+    pub(in crate::machine) expiry: Expiry,
+    /// The requests whose clients may have got the answer. The number 0 stands for all those of a
+    /// server that waited for the grant.
+    pub(in crate::machine) requests: Vec<CommandId>,
+}
+
+/// A grant with an end that no renewal can extend.
+#[derive(Clone, Debug)]
+pub(in crate::machine) struct Revoked {
+    pub(in crate::machine) until: ClusterTime,
+    /// The term of a lease or a session.
+    pub(in crate::machine) expiry: Expiry,
+}
+
+/// The wait queue of a lock.
+#[derive(Clone, Debug)]
+pub(in crate::machine) struct WaitQueue {
+    pub(in crate::machine) lock: Ref<Lock>,
+    /// The root of the tree of its entries, which are ordered by their turn.
+    pub(in crate::machine) entries: Option<Ref<QueueEntry>>,
+    /// The number of entries at the front that were offered the lock.
+    pub(in crate::machine) offered: u32,
+    /// The modes of the waiting conversions, without those that were offered the lock.
+    pub(in crate::machine) conversions: Conversions,
+    /// Whether the queue is in the work list: its first claim can be served, but the entry's budget
+    /// was used up.
+    pub(in crate::machine) in_work: bool,
+}
+
+/// A claim that waits.
+#[derive(Clone, Debug)]
+pub(in crate::machine) struct Ticket {
+    pub(in crate::machine) id: TicketId,
+    pub(in crate::machine) zone: ZoneId,
+    /// The first in the list of its queue entries, by key. It is only `None` while a snapshot is
+    /// being read.
+    pub(in crate::machine) entries: Option<Ref<QueueEntry>>,
+    pub(in crate::machine) action: TicketAction,
+    pub(in crate::machine) since: ClusterTime,
+    /// When the wait ends, or the offer if the claim was offered its locks.
+    pub(in crate::machine) deadline: ClusterTime,
+    pub(in crate::machine) offered: bool,
+    /// Which servers have its clients, if it has no session or wants a static lock. `None` for
+    /// claims from before the log recorded this.
+    pub(in crate::machine) callers: Option<Box<Callers>>,
+    pub(in crate::machine) requester: Requester,
+}
+
+/// What a ticket waits for.
+#[derive(Clone, Debug)]
+pub(in crate::machine) enum TicketAction {
+    /// A new grant.
+    Take(GrantOptions),
+    /// Another share of what this grant holds. The grant stays unchanged until then.
+    Convert(Ref<Grant>),
+}
+
+/// What a claim asks for, except its locks.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(in crate::machine) struct GrantOptions {
+    pub(in crate::machine) life: Life,
+    pub(in crate::machine) holder: Box<[u8]>,
+    pub(in crate::machine) reentrant: bool,
+    pub(in crate::machine) delay_ms: u16,
+    pub(in crate::machine) priority: u8,
+    /// One of its locks is enough. After one was chosen, it no longer waits for the others.
+    pub(in crate::machine) any: bool,
+    /// The locks that an indirect claim named. Its queue entries are for those that the server found.
+    pub(in crate::machine) asked: Option<Box<Parts>>,
+    /// The value that the grant writes on its first lock.
+    pub(in crate::machine) value: Option<Box<[u8]>>,
+    pub(in crate::machine) user: Option<Ref<User>>,
+}
+
+impl GrantOptions {
+    /// A static grant without any option.
+    pub(in crate::machine) fn plain() -> Self {
+        Self {
+            life: Life::Static,
+            holder: Box::default(),
+            reentrant: false,
+            delay_ms: 0,
+            priority: 0,
+            any: false,
+            asked: None,
+            value: None,
+            user: None,
+        }
+    }
+}
+
+/// One key of a waiting claim: its entry in that key's wait queue.
+#[derive(Clone, Debug)]
+pub(in crate::machine) struct QueueEntry {
+    pub(in crate::machine) ticket: Ref<Ticket>,
+    pub(in crate::machine) queue: Ref<WaitQueue>,
+    pub(in crate::machine) node: TreeLinks,
+    /// The entry of the claim's next key.
+    pub(in crate::machine) next: Option<Ref<QueueEntry>>,
+    pub(in crate::machine) packed_mode: PackedMode,
+    /// For a conversion: the share of the lock that its grant holds now.
+    pub(in crate::machine) old: Option<PackedMode>,
+}
+
+/// The client that made the claim.
+#[derive(Clone, Debug)]
+pub(in crate::machine) enum Requester {
+    Anonymous,
+    Key(Ref<Request>),
+    Session {
+        session: Ref<Session>,
+        seq: RequestSeq,
+        beside: RingLinks<Ticket>,
+    },
+}
+
+/// A client's identity.
+#[derive(Clone, Debug)]
+pub(in crate::machine) struct Session {
+    pub(in crate::machine) id: SessionId,
+    pub(in crate::machine) zone: ZoneId,
+    pub(in crate::machine) ttl_ms: u32,
+    pub(in crate::machine) deadline: ClusterTime,
+    pub(in crate::machine) done_through: RequestSeq,
+    /// The stored answers by number, all above `done_through`.
+    pub(in crate::machine) answers: Vec<Numbered>,
+    /// Unique among the live sessions of its owner in the zone, or empty.
+    pub(in crate::machine) identifier: Box<[u8]>,
+    /// A hash of the user that opened the session. Zero if its client did not authenticate.
+    pub(in crate::machine) owner: u64,
+    pub(in crate::machine) grants: Option<Ref<Grant>>,
+    pub(in crate::machine) tickets: Option<Ref<Ticket>>,
+    /// The fences of grants that operators took from the session or revoked, in order. Each
+    /// keep-alive reports them (rule 16).
+    pub(in crate::machine) taken: Vec<Fence>,
+    /// The servers that support the session, if it depends on its client's connections.
+    pub(in crate::machine) connections: Option<Box<SessionConnections>>,
+    /// Whether its client has several threads. While one of them waits, another can release locks.
+    pub(in crate::machine) threads: bool,
+    /// Set when the session has ended and what it had is being removed.
+    pub(in crate::machine) ending: Option<Ending>,
+    /// How many grants have joined it after they were made. This is no part of the agreed state.
+    pub(in crate::machine) late_joins: u64,
+    /// When it was opened or last kept alive. This is no part of the agreed state, and unknown after a
+    /// snapshot was read.
+    pub(in crate::machine) kept_alive: Option<ClusterTime>,
+}
+
+/// How a session ended.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(in crate::machine) enum Ending {
+    Expired,
+    Closed,
+    Killed,
+}
+
+/// What was decided about a numbered request of a session.
+#[derive(Clone, Debug)]
+pub(in crate::machine) struct Numbered {
+    pub(in crate::machine) seq: RequestSeq,
+    pub(in crate::machine) hash: u64,
+    pub(in crate::machine) outcome: Outcome,
+}
+
+/// A user with locks in a zone, held or waited for. Other users have no record.
+#[derive(Clone, Debug)]
+pub(in crate::machine) struct User {
+    pub(in crate::machine) zone: ZoneId,
+    pub(in crate::machine) name: Box<[u8]>,
+    /// The number of locks that the user holds or waits for, or lost and whose lock delay lasts. A
+    /// claim for any of several locks counts as one.
+    pub(in crate::machine) locks: usize,
+}
+
+/// What was decided about a request with a key from its client.
+#[derive(Clone, Debug)]
+pub(in crate::machine) struct Request {
+    pub(in crate::machine) zone: ZoneId,
+    pub(in crate::machine) id: RequestId,
+    pub(in crate::machine) hash: u64,
+    pub(in crate::machine) outcome: Outcome,
+    /// When the record is removed; never while its grant or ticket lives.
+    pub(in crate::machine) forget_at: ClusterTime,
+}
+
+/// What a retry is answered from.
+#[derive(Clone, Debug)]
+pub(in crate::machine) enum Outcome {
+    /// The request is being decided.
+    Open,
+    /// A grant, which may have ended since.
+    Granted { fence: Fence },
+    /// A ticket that still waits.
+    Waits(Ref<Ticket>),
+    /// The most common final answer, stored without a box.
+    Released {
+        fence: Fence,
+        already: bool,
+        entered: u32,
+    },
+    /// Any other final answer.
+    Said(Box<Answer>),
+}
+
+/// A zone, which separates the locks of one tenant from all others.
+#[derive(Clone, Debug, Default)]
+pub(in crate::machine) struct Zone {
+    /// The highest fence that was assigned.
+    pub(in crate::machine) fence: Fence,
+    /// The last sessions that operators ended, newest last. Their clients are told so.
+    pub(in crate::machine) killed: VecDeque<SessionId>,
+}
+
+/// Work that one entry's budget did not cover (rule 42).
+#[derive(Clone, Copy, Debug)]
+pub(in crate::machine) enum Work {
+    /// The first claim of the queue can be served.
+    Queue(Ref<WaitQueue>),
+    /// A session that has ended still has grants or tickets.
+    Session(Ref<Session>),
+    /// A limit has changed, and has claims that were not reviewed yet.
+    Review((ZoneId, u64)),
+}
+
+/// The minimum for all ttls after a change of leader. What was valid when the new leader started
+/// stays valid at least until `until`. What had expired stays expired.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub(in crate::machine) struct Grace {
+    /// Deadlines up to this time had passed.
+    pub(in crate::machine) from: ClusterTime,
+    pub(in crate::machine) until: ClusterTime,
+    pub(in crate::machine) given: Option<ClusterTime>,
+}
+
+impl Grace {
+    /// Returns when a ttl with this deadline ends. A later deadline never ends earlier, so timers
+    /// keep their order.
+    pub(in crate::machine) fn effective(&self, deadline: ClusterTime) -> ClusterTime {
+        if deadline > self.from {
+            deadline.max(self.until)
+        } else {
+            deadline
+        }
+    }
+
+    /// Called when a leader started: agreed time went from `before` to `now`.
+    pub(in crate::machine) fn leader_started(&mut self, before: ClusterTime, now: ClusterTime) {
+        if self
+            .given
+            .is_some_and(|given| now.since(given) < GRACE_INTERVAL)
+        {
+            return;
+        }
+        // What an earlier grace still protects is valid, even if its own deadline has passed.
+        let from = if before < self.until {
+            self.from
+        } else {
+            before
+        };
+        *self = Self {
+            from,
+            until: now.plus(GRACE),
+            given: Some(now),
+        };
+    }
+}
+
+impl Expiry {
+    /// The deadline of a lease, or of a static lock that has one. Otherwise `ClusterTime::MAX`.
+    const fn deadline(&self) -> ClusterTime {
+        match self {
+            Self::Lease(lease) => lease.deadline,
+            Self::Static { until } => *until,
+            Self::Session { .. } => ClusterTime::MAX,
+        }
+    }
+}
+
+impl Grant {
+    /// How long it lasts, apart from a revocation. `None` if it has no holder.
+    pub(in crate::machine) fn expiry(&self) -> Option<&Expiry> {
+        match &self.state {
+            GrantState::Held(expiry) => Some(expiry),
+            GrantState::Told(told) => Some(&told.expiry),
+            GrantState::Revoked(revoked) => Some(&revoked.expiry),
+            GrantState::Lost { .. } => None,
+        }
+    }
+
+    pub(in crate::machine) fn expiry_mut(&mut self) -> Option<&mut Expiry> {
+        match &mut self.state {
+            GrantState::Held(expiry) => Some(expiry),
+            GrantState::Told(told) => Some(&mut told.expiry),
+            GrantState::Revoked(revoked) => Some(&mut revoked.expiry),
+            GrantState::Lost { .. } => None,
+        }
+    }
+
+    /// The end that no renewal can extend, if the grant was revoked.
+    pub(in crate::machine) fn revoked_until(&self) -> Option<ClusterTime> {
+        match &self.state {
+            GrantState::Revoked(revoked) => Some(revoked.until),
+            GrantState::Held(_) | GrantState::Told(_) | GrantState::Lost { .. } => None,
+        }
+    }
+
+    /// How long it lasts, as the client requested.
+    pub(in crate::machine) fn life(&self) -> Life {
+        match self.expiry() {
+            Some(Expiry::Lease(Lease { ttl_ms, .. })) => Life::Lease {
+                ttl_ms: u64::from(*ttl_ms),
+            },
+            Some(Expiry::Session { .. }) => Life::Session,
+            Some(Expiry::Static { .. }) => Life::Static,
+            None => panic!("a lost grant has no holder"),
+        }
+    }
+
+    /// Its own deadline: that of a lease, of a revoked grant, or of the lock delay. Otherwise
+    /// `ClusterTime::MAX`.
+    pub(in crate::machine) fn deadline(&self) -> ClusterTime {
+        match &self.state {
+            GrantState::Held(expiry) => expiry.deadline(),
+            GrantState::Told(told) => told.expiry.deadline(),
+            GrantState::Revoked(revoked) => revoked.until.min(revoked.expiry.deadline()),
+            GrantState::Lost { until } => *until,
+        }
+    }
+
+    /// The session on which it depends.
+    pub(in crate::machine) fn session(&self) -> Option<Ref<Session>> {
+        match self.expiry()? {
+            Expiry::Session { session, .. } => Some(*session),
+            Expiry::Lease(_) | Expiry::Static { .. } => None,
+        }
+    }
+
+    /// Whether it has no holder any more, and only its lock delay lasts.
+    pub(in crate::machine) const fn is_lost(&self) -> bool {
+        matches!(self.state, GrantState::Lost { .. })
+    }
+}
+
+impl Ticket {
+    /// The grant that the ticket converts.
+    pub(in crate::machine) const fn converts(&self) -> Option<Ref<Grant>> {
+        match self.action {
+            TicketAction::Take(_) => None,
+            TicketAction::Convert(grant) => Some(grant),
+        }
+    }
+
+    /// What the claim asks for. `None` for a conversion.
+    pub(in crate::machine) const fn options(&self) -> Option<&GrantOptions> {
+        match &self.action {
+            TicketAction::Take(options) => Some(options),
+            TicketAction::Convert(_) => None,
+        }
+    }
+
+    /// The key of the claim's request, if it has one.
+    pub(in crate::machine) const fn request(&self) -> Option<Ref<Request>> {
+        match self.requester {
+            Requester::Key(request) => Some(request),
+            Requester::Anonymous | Requester::Session { .. } => None,
+        }
+    }
+
+    /// The user who made the claim, if any. The user of a conversion is that of its grant.
+    pub(in crate::machine) fn user(&self) -> Option<Ref<User>> {
+        self.options()?.user
+    }
+
+    /// Its priority over other claims. A conversion goes before all claims without a grant.
+    pub(in crate::machine) fn priority(&self) -> u8 {
+        self.options().map_or(0, |options| options.priority)
+    }
+
+    /// The lock delay of the claim. A conversion uses that of its grant.
+    pub(in crate::machine) fn delay_ms(&self) -> u16 {
+        self.options().map_or(0, |options| options.delay_ms)
+    }
+
+    /// Whether it may enter a grant that its session got in the meantime.
+    pub(in crate::machine) fn is_reentrant(&self) -> bool {
+        self.options().is_some_and(|options| options.reentrant)
+    }
+
+    /// Whether one of its locks is enough.
+    pub(in crate::machine) fn wants_any(&self) -> bool {
+        self.options().is_some_and(|options| options.any)
+    }
+
+    /// The locks that the claim named, if it is an indirect one.
+    pub(in crate::machine) fn asked(&self) -> Option<&Parts> {
+        self.options()?.asked.as_deref()
+    }
+
+    /// Whether the claim may come to wait for other locks than its present ones.
+    pub(in crate::machine) fn has_choice(&self) -> bool {
+        self.wants_any() || self.asked().is_some()
+    }
+
+    /// The next ticket in the ring of its session.
+    pub(in crate::machine) const fn asked_after(&self) -> Option<Ref<Self>> {
+        match &self.requester {
+            Requester::Session { beside, .. } => Some(beside.next),
+            Requester::Anonymous | Requester::Key(_) => None,
+        }
+    }
+
+    /// The session that waits.
+    pub(in crate::machine) const fn session(&self) -> Option<Ref<Session>> {
+        match self.requester {
+            Requester::Session { session, .. } => Some(session),
+            Requester::Anonymous | Requester::Key(_) => None,
+        }
+    }
+}
+
+const _: () = {
+    assert!(size_of::<Option<Lock>>() == 32);
+    assert!(size_of::<Option<Grant>>() == 80);
+    assert!(size_of::<Option<Hold>>() == 24);
+};

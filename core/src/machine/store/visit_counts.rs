@@ -1,0 +1,31 @@
+//! The visits to the records of all tables.
+
+use crate::machine::Machine;
+
+impl Machine {
+    /// How often records and events were visited, by commands, queries and snapshots.
+    pub(crate) fn visits(&self) -> u64 {
+        self.record_visits() + self.histories.visits()
+    }
+
+    /// The result of `read`, and how many records it visited.
+    pub(crate) fn count_visits<T>(&self, read: impl FnOnce() -> T) -> (T, usize) {
+        let before = self.record_visits();
+        let result = read();
+        let visits = usize::try_from(self.record_visits() - before);
+        (result, visits.unwrap_or(usize::MAX))
+    }
+
+    fn record_visits(&self) -> u64 {
+        self.locks.visits()
+            + self.grants.visits()
+            + self.queues.visits()
+            + self.tickets.visits()
+            + self.sessions.visits()
+            + self.requests.visits()
+            + self.metadata.visits()
+            + self.users.visits()
+            + self.rules.visits()
+            + self.items.visits()
+    }
+}

@@ -1,0 +1,204 @@
+//! Snapshots that no machine wrote, under identifiers that fit them. Each is refused, or gives a
+//! sound machine. A restored machine is not audited as a whole, so the code that restores it must
+//! itself find every contradiction in the bytes.
+
+use super::snapshots::Written;
+use super::workload::{Workload, entries, limits};
+use super::*;
+use crate::collections::table::Table;
+use crate::machine::store::Tabled;
+use crate::machine::store::records::{
+    self, Ending, Expiry, Grant, GrantState, Hold, QueueEntry, Request, Session, Ticket,
+};
+use proptest::prelude::*;
+
+/// A change: its kind, the record that it affects, and a number. The number selects the field and a
+/// second record.
+type Change = (u8, usize, usize);
+
+/// The record of the table that `draw` selects.
+fn pick<T: Clone>(table: &Table<T>, draw: usize) -> Option<Ref<T>> {
+    let place = draw.checked_rem(table.len())?;
+    table.iter().nth(place).map(|(at, _)| at)
+}
+
+/// The two records that a change selects.
+fn two<T: Clone>(table: &Table<T>, (_, a, b): Change) -> Option<(Ref<T>, Ref<T>)> {
+    Some((pick(table, a)?, pick(table, b)?))
+}
+
+/// Makes a record wrong, mostly by copying a field of another one.
+fn lie(machine: &mut Machine, change: Change) -> Option<()> {
+    let (kind, _, draw) = change;
+    match kind % 6 {
+        0 => lie_of_locks(machine, change),
+        1 => lie_of_grants(machine, change),
+        2 => lie_of_holds(machine, change),
+        3 => lie_of_sessions(machine, change),
+        4 => {
+            let (at, from) = two(Request::table(machine), change)?;
+            let other = Request::table(machine).at(from).clone();
+            let request = Request::table_mut(machine).at_mut(at);
+            match draw % 4 {
+                0 => (request.id, request.zone) = (other.id, other.zone),
+                1 => request.zone = other.zone,
+                2 => request.outcome = other.outcome,
+                _ => request.forget_at = other.forget_at,
+            }
+            Some(())
+        }
+        _ => lie_of_tickets(machine, change),
+    }
+}
+
+fn lie_of_locks(machine: &mut Machine, change: Change) -> Option<()> {
+    let (at, from) = two(Lock::table(machine), change)?;
+    let other = Lock::table(machine).at(from).clone();
+    let lock = Lock::table_mut(machine).at_mut(at);
+    match change.2 % 4 {
+        0 => (lock.key, lock.zone) = (other.key, other.zone),
+        1 => lock.zone = other.zone,
+        2 => lock.counts = other.counts,
+        _ => lock.key = other.key,
+    }
+    Some(())
+}
+
+fn lie_of_grants(machine: &mut Machine, change: Change) -> Option<()> {
+    let (at, from) = two(Grant::table(machine), change)?;
+    let other = Grant::table(machine).at(from).clone();
+    let grant = Grant::table_mut(machine).at_mut(at);
+    match change.2 % 7 {
+        6 => grant.entered = 1 - grant.entered.min(1),
+        0 => (grant.fence, grant.zone) = (other.fence, other.zone),
+        1 => grant.zone = other.zone,
+        2 => grant.state = other.state,
+        3 => grant.request = other.request,
+        4 => grant.fence = grant.fence.next(),
+        _ => {
+            grant.state = GrantState::Held(Expiry::Lease(records::Lease {
+                deadline: ClusterTime::MAX,
+                ttl_ms: 1,
+                renewal: None,
+            }));
+        }
+    }
+    Some(())
+}
+
+fn lie_of_holds(machine: &mut Machine, change: Change) -> Option<()> {
+    let (at, from) = two(Hold::table(machine), change)?;
+    let other = Hold::table(machine).at(from).clone();
+    let hold = Hold::table_mut(machine).at_mut(at);
+    match change.2 % 4 {
+        0 => hold.lock = other.lock,
+        1 => hold.grant = other.grant,
+        2 => (hold.lock, hold.grant) = (other.lock, other.grant),
+        _ => hold.packed_mode = other.packed_mode,
+    }
+    Some(())
+}
+
+fn lie_of_sessions(machine: &mut Machine, change: Change) -> Option<()> {
+    let (at, from) = two(Session::table(machine), change)?;
+    let other = Session::table(machine).at(from).clone();
+    let session = Session::table_mut(machine).at_mut(at);
+    match change.2 % 7 {
+        5 => session.connections = other.connections,
+        6 => session.deadline = other.deadline,
+        0 => session.id = other.id,
+        1 => session.identifier = other.identifier,
+        2 => session.answers = other.answers,
+        3 => session.done_through = other.done_through,
+        _ => {
+            session.ending = match session.ending {
+                None => Some(Ending::Closed),
+                Some(_) => None,
+            }
+        }
+    }
+    Some(())
+}
+
+fn lie_of_tickets(machine: &mut Machine, change: Change) -> Option<()> {
+    let (at, from) = two(QueueEntry::table(machine), change)?;
+    let other = QueueEntry::table(machine).at(from).clone();
+    let place = QueueEntry::table_mut(machine).at_mut(at);
+    let ticket = place.ticket;
+    match change.2 % 8 {
+        7 => {
+            let other = Ticket::table(machine).at(other.ticket).action.clone();
+            Ticket::table_mut(machine).at_mut(ticket).action = other;
+        }
+        0 => {
+            let other = Ticket::table(machine).at(other.ticket).since;
+            Ticket::table_mut(machine).at_mut(ticket).since = other;
+        }
+        1 => place.queue = other.queue,
+        2 => place.ticket = other.ticket,
+        3 => place.packed_mode = other.packed_mode,
+        4 => {
+            let other = Ticket::table(machine).at(other.ticket).clone();
+            let ticket = Ticket::table_mut(machine).at_mut(ticket);
+            (ticket.id, ticket.requester) = (other.id, other.requester);
+        }
+        5 => {
+            let ticket = Ticket::table_mut(machine).at_mut(ticket);
+            ticket.offered = !ticket.offered;
+        }
+        _ => drop(machine.work.pop(ZoneId::default())),
+    }
+    Some(())
+}
+
+proptest! {
+    #![proptest_config(crate::base::test_cases::cases(150))]
+
+    #[test]
+    fn what_is_believed_is_sound(
+        limits in limits(),
+        history in entries(),
+        changes in prop::collection::vec((any::<u8>(), 0..8usize, any::<usize>()), 1..4),
+    ) {
+        let mut load = Workload::new(limits);
+        for (time, choices) in &history {
+            load.step(*time, choices);
+        }
+        for change in changes {
+            lie(&mut load.machine, change);
+        }
+        let forged = Written::of(&mut load.machine);
+        if let Ok(machine) = forged.restored(limits, 7) {
+            prop_assert_eq!(machine.audit(), Ok(()));
+        }
+    }
+}
+
+/// Two records with the same name are refused. The error states the invariant that this breaks.
+#[test]
+fn a_name_is_that_of_one_record() {
+    let mut world = World::with_limits(Limits::default());
+    let sessions = [world.session(60_000, "one"), world.session(60_000, "two")];
+    for (number, session) in (1..).zip(sessions) {
+        let name = ["a", "b"][number - 1];
+        world.granted(key(number as u128), lease(name));
+        let held = acquire(["c", "d"][number - 1], Exclusive, Life::Session, 0);
+        world.granted(numbered(session, 1, 0), held);
+        world.queued(Client::None, acquire(name, Exclusive, LEASE, 60_000));
+    }
+    let written = Written::of(&mut world.machine);
+    let refused = |kind, draw| {
+        let mut machine = written.restored(Limits::default(), 1).unwrap();
+        lie(&mut machine, (kind, 1, draw)).unwrap();
+        let error = Written::of(&mut machine).restored(Limits::default(), 1);
+        std::format!("{}", error.unwrap_err())
+    };
+    // Record 1 gets the name of record 0. The second number selects the field, and record 0.
+    assert!(refused(0, 0).contains("a lock is found by its key"));
+    assert!(refused(1, 0).contains("a grant is found by its fence"));
+    assert!(refused(3, 0).contains("a session is found by its number"));
+    assert!(refused(3, 8).contains("a session is found by what it calls itself"));
+    assert!(refused(4, 0).contains("a request is found by its key"));
+    assert!(refused(5, 4).contains("a ticket is found by its number"));
+    assert!(refused(1, 5).contains("a lease ends"));
+}

@@ -1,0 +1,216 @@
+//! A cluster that is restored from a backup gives out no number that the old one gave.
+
+use super::snapshots::{Written, one_of_each::one_of_each_at};
+use super::workload::limits;
+use super::workload::{Workload, entries};
+use super::*;
+use crate::base::ids::ClusterId;
+use crate::config::{Member, Policy, Shared as SharedConfig};
+use proptest::prelude::*;
+
+const FOUNDED: u64 = 1_800_000_000;
+const DAY: u64 = 86_400;
+
+fn genesis(cluster: u8) -> SharedConfig {
+    let member = Member {
+        node: NodeId::new(1),
+        role: Role::Voter,
+        next: None,
+        peer: "a:7602".into(),
+        client: "a:7601".into(),
+        http: "a:7600".into(),
+        location: "".into(),
+    };
+    SharedConfig::genesis(ClusterId([cluster; 16]), [member].into()).unwrap()
+}
+
+fn times(taken: u64, now: u64) -> RestoreTimes {
+    let [taken, now] = [taken, now].map(Duration::from_secs);
+    RestoreTimes { taken, now }
+}
+
+/// The successor of `machine`, as its first server reads it from its disk.
+fn successor(machine: Machine, times: RestoreTimes) -> Machine {
+    let limits = machine.limits;
+    let mut successor = machine.succeeded_by(&genesis(2), times).unwrap();
+    assert_eq!(successor.audit(), Ok(()));
+    Written::of(&mut successor).restored(limits, 1).unwrap()
+}
+
+/// A new cluster from a backup of `old`, after the first entry of its leader.
+fn restored(old: &mut World, times: RestoreTimes) -> World {
+    let backup = Written::of(&mut old.machine).restored(Limits::default(), 1);
+    let mut new = World::new();
+    (new.machine, new.ms) = (successor(backup.unwrap(), times), old.ms);
+    new.start(Fence::new(1));
+    new
+}
+
+/// A cluster whose first fence follows this time of day.
+fn founded_at(seconds: u64) -> World {
+    let mut world = World::unled(Limits::default());
+    world.start(Fence::new(seconds << 20));
+    world
+}
+
+#[test]
+fn leases_and_static_locks_stay_and_sessions_and_waiting_claims_end() {
+    let mut old = founded_at(FOUNDED);
+    let leased = old.granted(Client::None, lease("leased"));
+    let kept = old.granted(Client::None, acquire("static", Exclusive, Life::Static, 0));
+    let session = old.session(60_000, "web-1");
+    let mine = acquire("mine", Exclusive, Life::Session, 0);
+    old.granted(numbered(session, 1, 0), mine);
+    // The end of the first session frees the lock for which the second one waits.
+    let other = old.session(60_000, "web-2");
+    let wait = acquire("mine", Exclusive, Life::Static, 60_000);
+    old.queued(numbered(other, 1, 0), wait);
+
+    let mut new = restored(&mut old, times(FOUNDED, FOUNDED + DAY));
+    assert_eq!(new.inspect("leased").holders[0].fence, leased.fence);
+    assert_eq!(new.inspect("static").holders[0].fence, kept.fence);
+    assert_eq!(new.inspect("mine").holders, []);
+    let gone = Answer::Refused(Refusal::SessionGone);
+    assert_eq!(
+        new.ask(Client::None, Operation::KeepAlive { session }),
+        gone
+    );
+    let renewed = new.ask(Client::None, renew("leased", leased.fence, None));
+    assert!(matches!(renewed, Answer::Renewed { .. }), "{renewed:?}");
+}
+
+#[test]
+fn fences_and_sessions_lie_above_those_of_the_old_cluster_and_of_an_earlier_restore() {
+    let mut old = founded_at(FOUNDED);
+    old.granted(Client::None, lease("before"));
+    let mut first = restored(&mut old, times(FOUNDED, FOUNDED + 1));
+    let mut second = restored(&mut old, times(FOUNDED, FOUNDED + 2));
+    let mut highest = (Fence::default(), SessionId::new(0));
+    for world in [&mut old, &mut first, &mut second] {
+        // The zone 1 is new in each of them.
+        for (zone, name) in [(0, "a"), (0, "b"), (1, "c")] {
+            world.zone = zone;
+            let fence = world.granted(Client::None, lease(name)).fence;
+            let session = world.session(60_000, name);
+            assert!(session > highest.1);
+            assert!(fence > highest.0 || zone == 1 && fence > world.machine.fence_floor);
+            highest = (fence.max(highest.0), session);
+        }
+    }
+    assert!(second.machine.fence_floor > first.machine.granted_fence());
+}
+
+/// The first server of each cluster has the same number, and numbers its commands alike.
+#[test]
+fn a_claim_that_is_repeated_with_an_old_command_id_leaves_snapshots_readable() {
+    let claim = || acquire("static", Exclusive, Life::Static, 0);
+    let mut old = founded_at(FOUNDED);
+    let fence = old.granted(key(1), claim()).fence;
+    let mut new = restored(&mut old, times(FOUNDED, FOUNDED));
+    assert_eq!(new.granted(key(1), claim()).fence, fence);
+    assert_eq!(new.seq, old.seq);
+    Written::of(&mut new.machine)
+        .restored(Limits::default(), 1)
+        .unwrap();
+}
+
+#[test]
+fn an_older_backup_lies_above_the_restore_of_a_newer_one() {
+    let mut old = founded_at(FOUNDED);
+    let older = Written::of(&mut old.machine).restored(Limits::default(), 1);
+    let first = successor(older.unwrap(), times(FOUNDED, FOUNDED + 2 * DAY));
+    let second = successor(old.machine, times(FOUNDED + DAY, FOUNDED + 2 * DAY + 1));
+    assert!(second.granted_fence() > first.granted_fence());
+    assert!(second.applied() > first.applied());
+}
+
+#[test]
+fn a_cluster_that_began_by_a_clock_that_was_ahead_is_outrun() {
+    let old = founded_at(FOUNDED + 1000 * DAY);
+    let fence = old.machine.granted_fence().get();
+    let new = successor(old.machine, times(FOUNDED, FOUNDED + DAY));
+    assert!(new.granted_fence().get() > fence + (DAY << 20));
+}
+
+#[test]
+fn a_wrong_clock_is_refused() {
+    let refusal = |now| {
+        let old = founded_at(FOUNDED).machine;
+        old.succeeded_by(&genesis(2), times(FOUNDED, now)).err()
+    };
+    assert_eq!(refusal(FOUNDED - 1), Some(WrongClock::Behind));
+    assert_eq!(refusal(FOUNDED), None);
+    assert_eq!(refusal(1 << 33), Some(WrongClock::Ahead));
+    assert_eq!(refusal(u64::MAX), Some(WrongClock::Ahead));
+}
+
+#[test]
+fn the_new_cluster_has_the_zones_and_its_own_members() {
+    use crate::config::{Change, Quota};
+    let (name, quota) = ("prod".into(), Quota::default());
+    let (members_min, leader_location) = (1, "au".into());
+    let policy = Policy {
+        members_min,
+        leader_location,
+    };
+    let mut old = genesis(1);
+    for (slot, change) in [
+        (1, Change::Zone { name, quota }),
+        (2, Change::Policy(policy)),
+    ] {
+        let (slot, expect) = (Slot::new(slot), old.mark().change);
+        old = old
+            .apply(slot, ClusterTime::ZERO, "", expect, &change)
+            .unwrap();
+    }
+    let new = successor(Machine::new().in_cluster(old), times(FOUNDED, FOUNDED));
+    let new = new.shared();
+    assert!(new.zone_named("prod").is_some());
+    assert_eq!(
+        (new.policy().members_min, &*new.policy().leader_location),
+        (0, "au")
+    );
+    assert_eq!(
+        (new.cluster(), new.beginning()),
+        (genesis(2).cluster(), genesis(2).mark())
+    );
+}
+
+#[test]
+fn a_state_with_every_kind_of_record_has_a_successor() {
+    for level in [Level::FIRST, Level::LATEST] {
+        let old = one_of_each_at(level);
+        let values = old.metadata_len();
+        let new = successor(old, times(FOUNDED, FOUNDED));
+        assert!(values > 0 && new.metadata_len() == values);
+        assert_eq!((new.sessions_len(), new.tickets_len()), (0, 0));
+        assert!(new.grants_len() > 0);
+    }
+}
+
+#[test]
+fn the_new_cluster_has_the_limits_and_the_items() {
+    let mut old = founded_at(FOUNDED);
+    old.limit("per-repo", "repo", 3);
+    old.push_all(&["a1", "a2", "b1"]);
+    let new = restored(&mut old, times(FOUNDED, FOUNDED + DAY)).machine;
+    assert_eq!((new.limits_len(), new.items_len()), (1, 3));
+}
+
+proptest! {
+    #![proptest_config(crate::base::test_cases::cases(64))]
+
+    #[test]
+    fn every_state_has_a_successor_that_grants_nothing_by_itself(
+        limits in limits(), before in entries(),
+    ) {
+        let mut load = Workload::new(limits);
+        for (time, choices) in &before {
+            load.step(*time, choices);
+        }
+        let granted = load.machine.granted_fence();
+        let new = successor(load.machine, times(FOUNDED, FOUNDED + 1));
+        prop_assert_eq!((new.sessions_len(), new.tickets_len()), (0, 0));
+        prop_assert!(new.grants.iter().all(|(_, grant)| grant.fence <= granted));
+    }
+}

@@ -1,0 +1,448 @@
+//! Limits: how many claims with some pairs hold at once.
+
+use super::snapshots::Written;
+use super::*;
+use crate::machine::limit::LimitView;
+use crate::protocol::answer::{LimitFull, Table};
+use crate::protocol::limit_group::Group;
+use alloc::format;
+use alloc::string::{String, ToString};
+
+mod overrides;
+
+pub(super) fn pairs(text: &str) -> Key {
+    Key::from_pair_list(text).unwrap()
+}
+
+pub(super) fn set(name: &str, group: &str, max: Option<u32>) -> Operation {
+    let (name, group) = (name.into(), Group::from_text(group).unwrap());
+    Operation::SetLimit { name, group, max }
+}
+
+fn remove(name: &str) -> Operation {
+    Operation::RemoveLimit { name: name.into() }
+}
+
+/// A claim for `n` permits of the limits of these pairs, and for these locks.
+fn claim_of(text: &str, n: u32, names: &[&str], wait_ms: u64) -> Acquire {
+    let key = pairs(text).limited(n).unwrap();
+    let named = names.iter().map(|name| (path(name), Exclusive));
+    let all = named.chain([(key, Shared)]);
+    let parts = Parts::new(all.map(|(key, mode)| Part { key, mode }).collect());
+    Acquire {
+        wait_ms,
+        holder: Bytes::from_static(b"h"),
+        ..Acquire::of(parts.unwrap(), LEASE)
+    }
+}
+
+fn job(text: &str) -> Operation {
+    Operation::Acquire(claim_of(text, 1, &[], 0))
+}
+
+fn waiting_job(text: &str) -> Operation {
+    Operation::Acquire(claim_of(text, 1, &[], 60_000))
+}
+
+pub(super) fn give_back(grant: &Granted) -> Operation {
+    let (key, fence, all) = (grant.key().clone(), grant.fence, false);
+    Operation::Release { key, fence, all }
+}
+
+pub(super) fn offers(events: &[Event]) -> Vec<TicketId> {
+    let offers = events.iter().filter_map(|event| match event {
+        Event::Offered { ticket } => Some(*ticket),
+        _ => None,
+    });
+    offers.collect()
+}
+
+impl World {
+    pub(super) fn limit(&mut self, name: &str, group: &str, max: u32) {
+        let answer = self.ask(Client::None, set(name, group, Some(max)));
+        assert!(matches!(answer, Answer::LimitSet { .. }), "{answer:?}");
+    }
+
+    pub(super) fn refusal_of(&mut self, operation: Operation) -> Refusal {
+        match self.ask(Client::None, operation) {
+            Answer::Refused(refusal) => refusal,
+            other => panic!("{other:?}"),
+        }
+    }
+
+    fn stopped_by(&mut self, operation: Operation) -> LimitFull {
+        match self.refusal_of(operation) {
+            Refusal::Limited { limit, .. } => *limit,
+            other => panic!("{other:?}"),
+        }
+    }
+
+    pub(super) fn confirmed(&mut self, ticket: TicketId) -> Granted {
+        match self.told(Client::None, Operation::Confirm { ticket }).0 {
+            Answer::Granted(grant) => grant,
+            other => panic!("{other:?}"),
+        }
+    }
+
+    /// Continues with a machine that was restored from a snapshot of this one.
+    pub(super) fn restart(&mut self) {
+        let (limits, before) = (self.machine.limits, self.machine.state_hash());
+        self.machine = Written::of(&mut self.machine).restored(limits, 7).unwrap();
+        assert_eq!(self.machine.state_hash(), before);
+        assert_eq!(self.machine.audit(), Ok(()));
+    }
+
+    fn limit_seen(&self, name: &str) -> LimitView {
+        let limit = self.machine.rules.get(ZoneId::new(0), name).unwrap();
+        let views = alloc::vec![LimitView::unused(limit)];
+        let mut count = limit::LimitUse::new(ZoneId::new(0), views, Some(name));
+        ReadBudget::unlimited(|budget| count.resume(&self.machine, budget)).remove(0)
+    }
+}
+
+const WEB: &str = r#"repo="web""#;
+const API: &str = r#"repo="api""#;
+
+#[test]
+fn a_limit_counts_each_value_separately_and_says_what_stops_a_claim() {
+    let mut world = World::new();
+    world.limit("per-repo", "repo", 2);
+    let first = world.granted(Client::None, job(r#"repo="web", user="ann""#));
+    world.granted(Client::None, job(r#"repo="web", user="bob""#));
+    world.granted(Client::None, job(API));
+    world.granted(Client::None, job(r#"user="ann""#));
+    let refusal = world.refusal_of(job(WEB));
+    let text = r#"limit per-repo allows 2 at once for {repo="web"}; in use: 2"#;
+    assert_eq!(refusal.to_string(), text);
+    assert_eq!(refusal.into_holders().len(), 2);
+    assert_eq!(first.parts.count(), 1, "a client learns of no counter");
+    world.ask(Client::None, give_back(&first));
+    world.granted(Client::None, job(WEB));
+}
+
+#[test]
+fn a_claim_takes_all_of_its_limits_and_locks_or_nothing() {
+    let mut world = World::new();
+    world.limit("rule1", "key1, key2", 3);
+    world.limit("rule2", r#""other key""#, 1);
+    let both = r#"key1="string1", key2="string2", "other key"="string3""#;
+    world.granted(Client::None, job(r#""other key"="string3""#));
+    assert_eq!(world.stopped_by(job(both)).limit(), "rule2");
+    world.granted(Client::None, lease("db"));
+    let with_lock = claim_of(r#"key1="string1", key2="string2""#, 1, &["db"], 0);
+    let refusal = world.refusal_of(Operation::Acquire(with_lock));
+    assert!(matches!(refusal, Refusal::Held { by } if by.len() == 1));
+    assert_eq!(world.limit_seen("rule1").used, 0);
+}
+
+#[test]
+fn several_permits_fit_as_a_whole() {
+    let mut world = World::new();
+    world.limit("cores", "repo", 5);
+    let cores = |n, wait_ms| Operation::Acquire(claim_of(WEB, n, &[], wait_ms));
+    world.granted(Client::None, cores(3, 0));
+    assert_eq!(world.stopped_by(cores(3, 0)).used, 3);
+    assert_eq!(
+        world.stopped_by(cores(6, 1000)).max,
+        5,
+        "it would never fit"
+    );
+    world.queued(Client::None, cores(3, 1000));
+    world.stopped_by(cores(1, 0)); // a small claim does not pass a large one
+}
+
+#[test]
+fn an_unused_limit_says_that_a_claim_asks_for_too_many_permits() {
+    let mut world = World::new();
+    world.limit("cores", "repo", 5);
+    let refusal = world.refusal_of(Operation::Acquire(claim_of(WEB, 6, &[], 1000)));
+    let text = r#"limit cores allows 5 at once for {repo="web"}; the claim asks for more permits"#;
+    assert_eq!(refusal.to_string(), text);
+}
+
+#[test]
+fn a_waiting_claim_follows_a_resize_of_its_lock() {
+    let mut world = World::new();
+    let (key, permits) = (path("pool"), |n| Mode::Permits { n, capacity: 3 });
+    let claim = |n| {
+        let parts = [
+            (path("pool"), permits(n)),
+            (pairs(WEB).limited(1).unwrap(), Shared),
+        ];
+        let parts = Parts::new(parts.map(|(key, mode)| Part { key, mode }).into());
+        Operation::Acquire(Acquire {
+            wait_ms: 60_000,
+            ..Acquire::of(parts.unwrap(), LEASE)
+        })
+    };
+    let resize = |capacity| {
+        let key = key.clone();
+        Operation::Resize { key, capacity }
+    };
+    world.granted(Client::None, claim(3));
+    let [small, large] = [1, 3].map(|n| world.queued(Client::None, claim(n)).0);
+    assert_eq!(world.told(Client::None, resize(2)).1, []);
+    assert_eq!(offers(&world.told(Client::None, resize(4)).1), [small]);
+    world.confirmed(small);
+    world.restart();
+    let refused = Answer::Refused(Refusal::HasCapacity { capacity: 2 });
+    let (_, events) = world.told(Client::None, resize(2));
+    assert_eq!(ends(&events), [(large, refused)]);
+}
+
+#[test]
+fn all_matching_overrides_count_instead_of_their_limit() {
+    let mut world = World::new();
+    world.limit("per-repo", "repo", 1);
+    world.limit("per-repo/web", WEB, 3);
+    world.limit("per-repo/ann", r#"user="ann""#, 2);
+    let anns = r#"repo="web", user="ann""#;
+    world.granted(Client::None, job(anns));
+    world.granted(Client::None, job(anns));
+    assert_eq!(world.stopped_by(job(anns)).limit(), "per-repo/ann");
+    world.granted(Client::None, job(WEB));
+    assert_eq!(world.stopped_by(job(WEB)).limit(), "per-repo/web");
+    let rows = world.machine.limits_of(ZoneId::new(0), &pairs(anns));
+    let rows = rows.unwrap().into_iter();
+    let rows: Vec<_> = rows
+        .map(|it| format!("{} {} {}", it.name, it.is_replaced, it.holders.len()))
+        .collect();
+    let expected = [
+        "per-repo true 0",
+        "per-repo/ann false 2",
+        "per-repo/web false 3",
+    ];
+    assert_eq!(rows, expected);
+    let removed = world.ask(Client::None, remove("per-repo"));
+    assert_eq!(removed, Answer::LimitRemoved { overrides: 2 });
+    world.granted(Client::None, job(WEB));
+}
+
+#[test]
+fn names_and_groups_are_unique_in_a_zone() {
+    let mut world = World::new();
+    world.limit("builds", r#"user, kind="build""#, 1);
+    let again = world.ask(Client::None, set("builds", r#"kind="build",user"#, None));
+    assert_eq!(again, Answer::LimitSet { is_new: false });
+    let by = "builds".into();
+    let refused = [
+        (
+            set("other", r#"kind="build", user"#, None),
+            Refusal::GroupInUse { by },
+        ),
+        (set("builds", "user", None), Refusal::OtherGroup),
+        (
+            set("builds/tests", r#"kind="test""#, None),
+            Refusal::OtherGroup,
+        ),
+        (set("none/web", WEB, None), Refusal::NoSuchLimit),
+        (remove("none"), Refusal::NoSuchLimit),
+    ];
+    for (operation, refusal) in refused {
+        assert_eq!(world.refusal_of(operation), refusal);
+    }
+    world.zone = 1;
+    world.limit("other", r#"kind="build", user"#, 1);
+}
+
+#[test]
+fn a_claim_that_waits_for_one_limit_holds_back_no_claim_elsewhere() {
+    let mut world = World::new();
+    world.limit("all", r#"kind="build""#, 2);
+    world.limit("per-repo", "repo", 1);
+    let [web, api] = [WEB, API].map(|repo| format!(r#"kind="build", {repo}"#));
+    let running = world.granted(Client::None, job(&web));
+    let with_lock = Operation::Acquire(claim_of(&web, 1, &["db"], 60_000));
+    let (ticket, _) = world.queued(Client::None, with_lock);
+    let other = world.granted(Client::None, job(&api));
+    let db = world.granted(Client::None, lease("db"));
+    // Its repository has room, but it moves on to wait for the lock.
+    assert_eq!(world.told(Client::None, give_back(&running)).1, []);
+    assert_eq!(world.inspect("db").waiting, 1);
+    world.restart();
+    world.ask(Client::None, give_back(&other));
+    let (_, events) = world.told(Client::None, give_back(&db));
+    assert_eq!(offers(&events), [ticket]);
+    world.stopped_by(job(&web)); // the offer reserves its permits
+    world.restart();
+    let grant = world.confirmed(ticket);
+    assert_eq!(grant.parts.count(), 2);
+    assert_eq!(grant.key(), &path("db"), "the lock stands for the claim");
+}
+
+#[test]
+fn a_claim_keeps_its_age_when_it_moves_to_another_queue() {
+    let mut world = World::new();
+    world.limit("per-repo", "repo", 1);
+    world.limit("per-user", "user", 1);
+    let repo = world.granted(Client::None, job(WEB));
+    let user = world.granted(Client::None, job(r#"user="ann""#));
+    let (older, _) = world.queued(Client::None, waiting_job(r#"repo="web", user="ann""#));
+    world.ms += 1;
+    world.queued(Client::None, waiting_job(r#"user="ann""#));
+    world.ask(Client::None, give_back(&repo));
+    assert_eq!(
+        offers(&world.told(Client::None, give_back(&user)).1),
+        [older]
+    );
+}
+
+#[test]
+fn limits_are_looked_up_at_the_grant() {
+    let mut world = World::new();
+    let early = world.granted(Client::None, job(WEB));
+    world.limit("per-repo", "repo", 2);
+    let running = [(); 2].map(|()| world.granted(Client::None, job(WEB)));
+    let seen = world.limit_seen("per-repo");
+    assert_eq!((seen.used, seen.uncounted), (2, Some(1)));
+    let (ticket, _) = world.queued(Client::None, waiting_job(WEB));
+    world.limit("per-repo", "repo", 1);
+    world.ask(Client::None, give_back(&early));
+    world.ask(Client::None, give_back(&running[0])); // it does not fit the smaller maximum
+    let (_, events) = world.told(Client::None, set("per-repo/web", WEB, Some(1)));
+    assert_eq!(offers(&events), [ticket]);
+    world.confirmed(ticket);
+    let (denied, _) = world.queued(Client::None, waiting_job(WEB));
+    let (_, events) = world.told(Client::None, set("per-repo/web", WEB, Some(0)));
+    let ended = ends(&events);
+    assert!(matches!(ended[..], [(id, Answer::Refused(Refusal::Limited { .. }))] if id == denied));
+}
+
+#[test]
+fn a_removed_limit_lets_its_claims_in() {
+    let mut world = World::new();
+    world.limit("per-repo", "repo", 1);
+    world.granted(Client::None, job(WEB));
+    let waiting = [(); 2].map(|()| world.queued(Client::None, waiting_job(WEB)).0);
+    assert_eq!(
+        offers(&world.told(Client::None, remove("per-repo")).1),
+        waiting
+    );
+}
+
+#[test]
+fn permits_come_back_when_a_lease_or_an_offer_ends() {
+    let mut world = World::new();
+    world.limit("per-repo", "repo", 1);
+    world.granted(Client::None, job(WEB));
+    let (ticket, _) = world.queued(key(1), waiting_job(WEB));
+    assert_eq!(offers(&world.pass(10_000)), [ticket]);
+    assert_eq!(world.pass(OFFER_MS), [Event::PassedOver { ticket }]);
+    let other = world.granted(Client::None, job(WEB));
+    // Its client is back, and has to wait again.
+    assert!(matches!(
+        world.ask(key(1), waiting_job(WEB)),
+        Answer::Queued { .. }
+    ));
+    assert_eq!(
+        offers(&world.told(Client::None, give_back(&other)).1),
+        [ticket]
+    );
+}
+
+#[test]
+fn an_expired_holder_stops_no_claim_although_the_entry_had_no_room_to_remove_it() {
+    let mut world = World::with_limits(Limits {
+        expiry_batch: 1,
+        ..Limits::default()
+    });
+    world.limit("per-repo", "repo", 1);
+    world.granted(Client::None, lease("first"));
+    world.granted(Client::None, job(r#"repo="web", user="ann""#));
+    world.ms += 10_000;
+    assert!(matches!(
+        world.told(Client::None, job(WEB)).0,
+        Answer::Granted(_)
+    ));
+}
+
+#[test]
+fn no_command_gets_around_a_limit() {
+    let mut world = World::new();
+    world.limit("per-repo", "repo", 1);
+    let grant = world.granted(Client::None, job(WEB));
+    let db = world.granted(Client::None, lease("db"));
+    let counter = pairs(r#"_limit="per-repo", repo="web""#);
+    let permits = Mode::Permits { n: 1, capacity: 1 };
+    let parts = Parts::one(counter.clone(), permits);
+    let (fence, wait_ms, any) = (grant.fence, 0, Some(0));
+    let invalid = [
+        Operation::Acquire(Acquire::of(parts.clone(), LEASE)),
+        Operation::Convert(Convert {
+            fence,
+            parts,
+            wait_ms,
+        }),
+        Operation::Resize {
+            key: counter,
+            capacity: 9,
+        },
+        Operation::Acquire(Acquire {
+            any,
+            ..claim_of(WEB, 1, &["a"], 0)
+        }),
+        Operation::Acquire(claim_of(WEB, 0, &[], 0)),
+        job(r#"_take="oldest", repo="web""#),
+        set("a/b/c", "repo", None),
+        set("a", "_limit", None),
+    ];
+    for operation in invalid {
+        assert!(matches!(
+            world.refusal_of(operation),
+            Refusal::Invalid { .. }
+        ));
+    }
+    let (ticket, _) = world.queued(
+        Client::None,
+        Operation::Acquire(claim_of(API, 1, &["db"], 9000)),
+    );
+    world.granted(Client::None, job(API));
+    let refusal = world.refusal_of(transfer("db", db.fence, ticket));
+    assert_eq!(refusal, Refusal::NoSuchTicket);
+}
+
+#[test]
+fn limits_have_bounds() {
+    let mut world = World::with_limits(Limits {
+        rules: 65,
+        ..Limits::default()
+    });
+    let names: Vec<String> = (0..64).map(|n| format!("n{n}")).collect();
+    names.iter().for_each(|name| world.limit(name, name, 9));
+    let all = names.join("=1u8, ") + "=1u8";
+    world.granted(Client::None, job(&all));
+    world.restart();
+    world.limit("last", "n1, n2", 9);
+    let quota = |what| Refusal::Quota { what };
+    assert_eq!(world.refusal_of(job(&all)), quota(Table::Applying));
+    assert_eq!(
+        world.refusal_of(set("more", "x", None)),
+        quota(Table::Rules)
+    );
+}
+
+#[test]
+fn a_cluster_without_limits_and_items_writes_the_same_snapshots_as_before() {
+    let mut world = World::at(Level::IN_TIME, Limits::default());
+    let version = |world: &mut World| Written::of(&mut world.machine).bytes()[0];
+    assert_eq!(version(&mut world), 11);
+    world.limit("per-repo", "repo", 1);
+    assert_eq!(version(&mut world), 12);
+    world.ask(Client::None, remove("per-repo"));
+    assert_eq!(version(&mut world), 11);
+}
+
+#[test]
+fn a_group_is_read_as_people_type_it() {
+    let clean = Group::from_text(r#"kind="build", user"#).unwrap();
+    for typed in [
+        " user ,kind = \"build\"\r\n",
+        "\u{feff}{user, kind=\"build\"}",
+    ] {
+        assert_eq!(Group::from_text(typed).as_ref(), Ok(&clean), "{typed}");
+    }
+    assert_eq!(clean.to_string(), r#"kind="build", user"#);
+    for wrong in ["", ",", "a=1 b", "a=", "{a", "a}", "a, a", "a=0x"] {
+        assert!(Group::from_text(wrong).is_err(), "{wrong}");
+    }
+}

@@ -1,0 +1,182 @@
+//! A static grant ends if no client learned of it.
+
+use super::*;
+use crate::base::limits::{ANSWERED_MAX, POSITION_KEPT};
+use crate::protocol::command::Unheard;
+use alloc::vec;
+
+const WAIT_MS: u64 = 600_000;
+
+fn forever(wait_ms: u64) -> Operation {
+    acquire("a", Exclusive, Life::Static, wait_ms)
+}
+
+impl World {
+    /// The server reports that no client got the answer to this request.
+    fn unheard(&mut self, fence: Fence, session: Option<SessionId>, request: u64) -> Answer {
+        let unheard = Unheard {
+            fence,
+            session,
+            request,
+        };
+        self.told(Client::None, Operation::Unheard(unheard)).0
+    }
+
+    fn is_held(&self) -> bool {
+        !self.inspect("a").holders.is_empty()
+    }
+}
+
+/// The client is gone, or it retries with its key.
+#[test]
+fn a_static_grant_that_no_client_heard_of_ends_unless_it_is_asked_for_again() {
+    let kept = u64::try_from(POSITION_KEPT.as_millis()).unwrap();
+    for (waits, comes_back) in [(false, false), (false, true), (true, false), (true, true)] {
+        let mut world = World::new();
+        let (fence, request) = if waits {
+            let held = world.granted(Client::None, lease("a")).fence;
+            let (ticket, _) = world.queued(key(1), forever(WAIT_MS));
+            world.told(Client::None, release("a", held));
+            world.told(Client::None, Operation::Confirm { ticket });
+            (held.next(), 0)
+        } else {
+            let fence = world.granted(key(1), forever(0)).fence;
+            (fence, world.seq)
+        };
+        world.node = 2;
+        world.unheard(fence, None, request);
+        world.pass(2 * kept);
+        assert!(world.is_held(), "reports of other servers do not count");
+        world.node = 1;
+        world.unheard(fence, None, request);
+        world.pass(kept - 1);
+        assert!(world.is_held());
+        if comes_back {
+            let again = world.ask(key(1), forever(0));
+            let has_it = |grant: &Granted| grant.fence == fence && grant.remaining_ms.is_none();
+            assert!(
+                matches!(&again, Answer::Granted(grant) if has_it(grant)),
+                "{again:?}"
+            );
+            world.unheard(fence, None, request);
+        }
+        world.pass(2 * kept);
+        assert_eq!(world.is_held(), comes_back);
+    }
+}
+
+/// Only the last of several answers counts, whichever of them that is. The server of another
+/// connection reports its own answer.
+#[test]
+fn a_static_grant_ends_once_no_client_got_any_of_its_answers() {
+    let kept = u64::try_from(POSITION_KEPT.as_millis()).unwrap();
+    for heard in [None, Some(0), Some(1), Some(2)] {
+        let mut world = World::new();
+        let fence = world.granted(key(1), forever(0)).fence;
+        let mut requests = vec![(1, world.seq)];
+        for node in [1, 2] {
+            world.node = node;
+            world.granted(key(1), forever(0));
+            requests.push((node, world.seq));
+        }
+        for (nth, (node, request)) in requests.into_iter().enumerate() {
+            if heard != Some(nth) {
+                world.node = node;
+                world.unheard(fence, None, request);
+                world.unheard(fence, None, request);
+            }
+        }
+        world.pass(kept);
+        assert_eq!(world.is_held(), heard.is_some(), "{heard:?}");
+    }
+}
+
+#[test]
+fn a_static_grant_remembers_a_limited_number_of_answers() {
+    for more in [0, 1] {
+        let mut world = World::new();
+        let fence = world.granted(key(1), forever(0)).fence;
+        let first = world.seq;
+        for _ in 1..ANSWERED_MAX + more {
+            world.granted(key(1), forever(0));
+        }
+        for request in first..=world.seq {
+            world.unheard(fence, None, request);
+        }
+        world.pass(u64::try_from(POSITION_KEPT.as_millis()).unwrap());
+        assert_eq!(world.is_held(), more > 0);
+    }
+}
+
+/// The client's server was cut off until the session had ended.
+#[test]
+fn a_static_grant_whose_session_ended_before_the_report_ends_after_a_while() {
+    let mut world = World::new();
+    let session = world.session(1_000, "one");
+    let fence = world.granted(numbered(session, 1, 0), forever(0)).fence;
+    let request = world.seq;
+    world.pass(5_000);
+    assert!(world.is_held());
+    world.unheard(fence, Some(session), request);
+    world.pass(u64::try_from(POSITION_KEPT.as_millis()).unwrap());
+    assert!(!world.is_held());
+}
+
+impl World {
+    fn grants(&self, session: SessionId) -> Vec<Fence> {
+        let (of, now) = ((ZoneId::new(0), session), self.machine.stamp());
+        let grants = self.machine.grants_in(of, Fence::default(), now);
+        grants.map(|grant| grant.fence).collect()
+    }
+}
+
+/// The session's list shows the grant in the order of age, also on a server that was restored from
+/// a snapshot.
+#[test]
+fn a_static_grant_that_its_session_did_not_hear_of_lives_with_the_session() {
+    let mut world = World::new();
+    let session = world.session(60_000, "one");
+    let lives = |name| acquire(name, Exclusive, Life::Session, 0);
+    let (mut fences, mut requests) = (Vec::new(), Vec::new());
+    for (seq, operation) in [lives("b"), forever(0), lives("c"), lives("d")]
+        .into_iter()
+        .enumerate()
+    {
+        let client = numbered(session, seq as u64 + 1, 0);
+        fences.push(world.granted(client, operation).fence);
+        requests.push(world.seq);
+    }
+    let (fence, request) = (fences[1], requests[1]);
+    let told = world.unheard(fence, Some(session), request);
+    assert!(matches!(told, Answer::Renewed { .. }), "{told:?}");
+    assert_eq!(world.grants(session), fences);
+    let again = Answer::Refused(Refusal::NotHeld);
+    let told = world.unheard(fence, Some(session), request);
+    assert_eq!(told, again, "once");
+    let written = snapshots::Written::of(&mut world.machine);
+    world.machine = written.restored(Limits::default(), 7).unwrap();
+    assert_eq!(world.grants(session), fences);
+    let lost = world.pass(60_000);
+    let is_lost = |event: &Event| matches!(event, Event::Lost { fence: of, .. } if *of == fence);
+    assert!(lost.iter().any(is_lost), "{lost:?}");
+}
+
+/// The client got its answer at the second try, and may confirm that with its next request.
+#[test]
+fn a_static_grant_that_its_session_heard_of_has_no_end() {
+    for confirms in [false, true] {
+        let mut world = World::new();
+        let session = world.session(60_000, "one");
+        let fence = world.granted(numbered(session, 1, 0), forever(0)).fence;
+        let request = world.seq;
+        world.granted(numbered(session, 1, 0), forever(0));
+        if confirms {
+            let other = acquire("b", Exclusive, Life::Session, 0);
+            world.granted(numbered(session, 2, 1), other);
+        }
+        let refused = Answer::Refused(Refusal::NotHeld);
+        assert_eq!(world.unheard(fence, Some(session), request), refused);
+        world.pass(120_000);
+        assert!(world.is_held());
+    }
+}

@@ -1,0 +1,271 @@
+//! Random commands that do not wait for the work of earlier ones, beside a machine from a snapshot.
+
+use super::*;
+use crate::config::{Change, Right, Rule, UserQuota, Verb};
+use crate::machine::tests::snapshots::Written;
+use crate::protocol::command;
+use crate::protocol::key::locks_named;
+use crate::protocol::log_codec::{self, Notice};
+use alloc::collections::{BTreeMap, BTreeSet};
+use proptest::prelude::proptest;
+
+const HOUR_MS: u64 = 3_600_000;
+
+struct Run {
+    world: World,
+    twin: Machine,
+    rng: Rng,
+    session: SessionId,
+    sent: u64,
+    has_rule: bool,
+    /// The waiting claims and their zones.
+    waiting: BTreeMap<TicketId, u32>,
+    offered: Vec<TicketId>,
+    grants: Vec<Granted>,
+    /// The commands of the user without rights, its claims, and those that a change has forbidden.
+    of_ann: BTreeSet<u64>,
+    claims_of_ann: BTreeSet<TicketId>,
+    forbidden: BTreeSet<TicketId>,
+    removals: BTreeSet<u64>,
+    zones: BTreeMap<u64, u32>,
+}
+
+impl Run {
+    fn below(&mut self, bound: u8) -> u8 {
+        self.rng.below(bound.into()).try_into().unwrap()
+    }
+
+    fn index_below(&mut self, len: usize) -> usize {
+        self.rng.below(len as u64).try_into().unwrap()
+    }
+
+    fn some_ticket(&mut self) -> TicketId {
+        let nth = self.index_below(self.waiting.len().max(1));
+        let found = self.waiting.iter().nth(nth);
+        let (ticket, zone) = found.map(|(a, b)| (*a, *b)).unwrap_or_default();
+        self.world.zone = zone;
+        ticket
+    }
+
+    fn claim(&mut self, text: &str) -> (Client, Operation) {
+        let wait_ms = [0, 20, 300, HOUR_MS, HOUR_MS][self.index_below(5)];
+        let (host, n) = (self.below(5), 1 + u32::from(self.below(5) / 4));
+        let selector = format!("host={host}u8");
+        let selector = if host == 4 { "" } else { &selector };
+        let mut acquire = match self.below(2) {
+            0 => worker(selector, ChannelOrder::ALL[self.index_below(4)], 0),
+            _ => Acquire::of(Parts::one(pairs(text).limited(n).unwrap(), Shared), LEASE),
+        };
+        (acquire.wait_ms, acquire.priority) = (wait_ms, self.below(10) / 9);
+        self.sent += 1;
+        let client = match self.below(3) {
+            0 if self.world.zone == 0 => {
+                acquire.life = Life::Session;
+                numbered(self.session, self.sent, self.sent - 1)
+            }
+            1 => key(self.sent.into()),
+            _ => Client::None,
+        };
+        if client.session().is_none() && self.below(3) == 0 {
+            self.world.principal = "ann";
+            self.of_ann.insert(self.world.seq + 1);
+        }
+        (client, Operation::Acquire(acquire))
+    }
+
+    fn change_of_rights(&mut self) -> Operation {
+        let right = Right {
+            verb: Verb::Lock,
+            locks: locks_named("other").unwrap(),
+            zone: None,
+            quota: UserQuota::NONE,
+        };
+        let user = "ann".into();
+        let change = if self.has_rule {
+            self.removals.insert(self.world.seq + 1);
+            Change::Disallow(Rule { user, right })
+        } else {
+            Change::Allow(Rule { user, right })
+        };
+        let (expect, by) = (self.world.machine.shared().mark().change, "bob".into());
+        Operation::Configure(command::Configure { expect, by, change })
+    }
+
+    fn draw(&mut self) -> (Client, Operation) {
+        (self.world.zone, self.world.principal) = (u32::from(self.below(8) / 7), "");
+        let (host, site, tenant) = (self.below(3), self.below(2), self.below(12));
+        let text = format!("host={host}u8, site={site}u8, tenant={tenant}u8");
+        let max = u32::from(self.below(3));
+        let operation = match self.below(50) {
+            0..8 => push_to(&text, self.below(3)),
+            8..26 => return self.claim(&text),
+            26 => taint(&text, if max == 0 { "{gpu=1u8}" } else { "" }),
+            27..30 => set("per-tenant", "tenant", Some(max.max(site.into()))),
+            30 => set("per-site", "site", Some(3 * max + 1)),
+            31 => set("per-tenant/own", "host=0u8", Some(max)),
+            32 => set("per-tenant/one", "tenant=1u8", Some(max)),
+            33 if site == 0 => set("all", r#"_queue="q""#, Some(4 * max)),
+            33 | 34 => {
+                let names = ["per-tenant/own", "per-tenant/one", "per-site", "all"];
+                let name = names.get(usize::from(tenant % 4)).filter(|_| tenant < 11);
+                let name = (*name.unwrap_or(&"per-tenant")).into();
+                Operation::RemoveLimit { name }
+            }
+            35 => self.change_of_rights(),
+            36 => Operation::Cancel {
+                ticket: self.some_ticket(),
+            },
+            37 => Operation::CallerLeft {
+                ticket: self.some_ticket(),
+                last: self.world.seq,
+                returns: max == 0,
+            },
+            38 => Operation::Confirm {
+                ticket: self.some_ticket(),
+            },
+            _ if self.grants.is_empty() => take(),
+            _ => {
+                let nth = self.index_below(self.grants.len());
+                let grant = self.grants.swap_remove(nth);
+                self.world.zone = grant.zone.get();
+                match max {
+                    _ if grant.key().queue().is_empty() => give_back(&grant),
+                    0 => give_back(&grant),
+                    1 if site == 0 => fail(&grant),
+                    _ => done(&grant),
+                }
+            }
+        };
+        (Client::None, operation)
+    }
+
+    fn note(&mut self, event: Event) {
+        match event {
+            Event::Answered { command_id, answer } => match answer {
+                Answer::Queued { ticket, .. } => {
+                    self.waiting.insert(ticket, self.zones[&command_id.seq]);
+                    if self.of_ann.contains(&command_id.seq) {
+                        self.claims_of_ann.insert(ticket);
+                    }
+                }
+                Answer::Granted(grant) => self.grants.push(grant),
+                Answer::Configured { .. } => {
+                    self.has_rule = !self.removals.contains(&command_id.seq);
+                    if !self.has_rule {
+                        self.forbidden.append(&mut self.claims_of_ann);
+                    }
+                }
+                _ => {}
+            },
+            Event::Offered { ticket } | Event::PassedOver { ticket } => self.offered.push(ticket),
+            Event::Ended { ticket, answer } => {
+                self.waiting.remove(&ticket);
+                if let Answer::Granted(grant) = answer {
+                    assert!(!self.forbidden.contains(&ticket));
+                    self.grants.push(grant);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn encode(&mut self, (client, operation): (Client, Operation)) -> Bytes {
+        self.zones.insert(self.world.seq + 1, self.world.zone);
+        self.world.encode(Validity::ALWAYS, client, operation)
+    }
+
+    fn apply(&mut self, commands: &[Bytes]) {
+        let entry = Entry::new(EntryKind::Batch, self.world.stamp(), commands);
+        let (events, mut same) = (self.world.apply(&entry), Vec::new());
+        let slot = self.world.machine.applied();
+        self.twin.apply(slot, &entry, &mut same);
+        assert_eq!(events, same);
+        events.into_iter().for_each(|event| self.note(event));
+    }
+
+    fn step(&mut self) {
+        let mut commands = Vec::new();
+        for ticket in core::mem::take(&mut self.offered) {
+            if let (Some(zone), 1..) = (self.waiting.get(&ticket).copied(), self.below(12)) {
+                (self.world.zone, self.world.principal) = (zone, "");
+                commands.push(self.encode((Client::None, Operation::Confirm { ticket })));
+            }
+        }
+        for _ in 0..self.below(7) {
+            let command = self.draw();
+            commands.push(self.encode(command));
+        }
+        self.world.ms += [0, 1, 1, 4, 12, 150][self.index_below(6)];
+        self.apply(&commands);
+        if self.below(8) == 0 {
+            assert_eq!(self.twin.state_hash(), self.world.machine.state_hash());
+            self.copy();
+        }
+    }
+
+    fn copy(&mut self) {
+        let limits = self.world.machine.limits;
+        self.twin = Written::of(&mut self.twin).restored(limits, 7).unwrap();
+    }
+
+    fn finish_work(&mut self, gap_ms: u64) {
+        for _ in 0..3000 {
+            if !self.world.has_work() {
+                return assert_eq!(self.world.machine.audit(), Ok(()));
+            }
+            self.world.ms += gap_ms;
+            self.apply(&[]);
+        }
+        panic!("the work never ends");
+    }
+}
+
+fn run(seed: u32) {
+    let mut world = config::world();
+    world.machine.limits.expiry_batch = [1, 2, 5, 256][seed as usize % 4];
+    world.machine.limits.search_steps = [1, 6, 64][seed as usize % 3];
+    let level = [Level::IN_TIME, Level::LATEST][usize::from(!seed.is_multiple_of(5))];
+    world.lead(Fence::new(1 << 20), level);
+    world.principal = "";
+    world.limit("per-tenant", "tenant", 1);
+    let session = world.session(HOUR_MS, "s");
+    let limits = world.machine.limits;
+    let twin = Written::of(&mut world.machine).restored(limits, 7).unwrap();
+    let mut run = Run {
+        world,
+        twin,
+        rng: Rng::new(Seed::new(seed.into())),
+        session,
+        sent: 0,
+        has_rule: false,
+        waiting: BTreeMap::new(),
+        offered: Vec::new(),
+        grants: Vec::new(),
+        of_ann: BTreeSet::new(),
+        claims_of_ann: BTreeSet::new(),
+        forbidden: BTreeSet::new(),
+        removals: BTreeSet::new(),
+        zones: BTreeMap::new(),
+    };
+    for number in 1..=300 {
+        run.world.audits = number % 4 == 0;
+        run.step();
+        if number == 100 {
+            let level = Level::SENDER_TIME.get();
+            run.apply(&[log_codec::encode_notice(Notice::Rise { level })]);
+        }
+        if number % 30 == 0 {
+            run.world.audits = false;
+            run.finish_work([0, 3, 20][number / 30 % 3]);
+        }
+    }
+}
+
+proptest! {
+    #![proptest_config(crate::base::test_cases::cases(8))]
+
+    #[test]
+    fn mixed_work_ends_and_a_machine_from_a_snapshot_agrees(seed: u32) {
+        run(seed);
+    }
+}

@@ -1,0 +1,534 @@
+//! The events of a zone's locks, in the order of the log, as far back as there is room.
+//!
+//! Each server records them by itself from the entries that it applies, and they are not part of
+//! snapshots. Two servers may remember a different number of events, but never different ones. The
+//! only exception is the name of an operator who ended a session before the snapshot that one of
+//! them began with. A [`EventId`] means the same on all servers.
+
+use crate::base::ids::{Fence, SessionId, Slot, TicketId, ZoneId};
+use crate::base::limits::{CLAIM_KEYS_MAX, HISTORY_BYTES_MAX, HISTORY_PAGE_BYTES, PACE_GRANTS};
+use crate::base::time::ClusterTime;
+use crate::collections::table::Ref;
+use crate::collections::visit_counter::Visits;
+use crate::machine::Machine;
+use crate::machine::store::records::{Grant, Lock, Ticket};
+use crate::protocol::command::{Cause, Command, Mode, Write};
+use crate::protocol::key::{Key, is_counter};
+use alloc::collections::{BTreeMap, VecDeque};
+use alloc::string::String;
+use alloc::vec::Vec;
+use bytes::Bytes;
+use core::fmt;
+use core::fmt::{Display, Formatter};
+use core::time::Duration;
+pub(crate) use search::EventSearch;
+
+mod search;
+
+/// The position of an event in the log.
+#[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
+pub struct EventId {
+    /// The slot of the log entry.
+    pub slot: Slot,
+    /// The number of the event among those of the entry in one zone, from 1.
+    pub number: u32,
+}
+
+impl EventId {
+    /// The position after all events of this entry.
+    pub const fn end_of(slot: Slot) -> Self {
+        let number = u32::MAX;
+        Self { slot, number }
+    }
+}
+
+/// Writes `4711.2`, or `4711` for the end of an entry. Every answer names its slot in the second
+/// form.
+impl Display for EventId {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        if *self == Self::end_of(self.slot) {
+            return write!(f, "{}", self.slot);
+        }
+        write!(f, "{}.{}", self.slot, self.number)
+    }
+}
+
+impl EventId {
+    /// Parses the text that `Display` writes.
+    pub fn parse(text: &str) -> Option<Self> {
+        let (slot, number) = match text.split_once('.') {
+            Some((slot, number)) => (slot, number.parse().ok()?),
+            None => (text, u32::MAX),
+        };
+        let slot = Slot::new(slot.parse().ok()?);
+        Some(Self { slot, number })
+    }
+}
+
+/// The kinds of events of a lock.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum What {
+    /// A claim began to wait for the lock.
+    Waits,
+    /// A claim stopped waiting. If it got the lock, that event comes next.
+    Left,
+    /// A claim got the lock.
+    Granted,
+    /// The holder released the lock, or closed its session.
+    Released,
+    /// The holder changed its mode and kept its fence.
+    Converted,
+    /// The holder converted its grant to more. The new grant is the next event.
+    Replaced,
+    /// An operator revoked the grant. Its holder may finish.
+    Revoked,
+    /// The holder's time ended.
+    Expired,
+    /// An operator took the lock.
+    Forced,
+    /// An operator ended the session that held the lock.
+    Killed,
+    /// The lock delay after one of the last three events ended.
+    Freed,
+    /// Data was written on the lock.
+    Written,
+}
+
+impl What {
+    /// The name of the event.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Waits => "waits",
+            Self::Left => "left",
+            Self::Granted => "granted",
+            Self::Released => "released",
+            Self::Converted => "converted",
+            Self::Replaced => "replaced",
+            Self::Revoked => "revoked",
+            Self::Expired => "expired",
+            Self::Forced => "forced",
+            Self::Killed => "killed",
+            Self::Freed => "freed",
+            Self::Written => "written",
+        }
+    }
+}
+
+/// An event of one lock.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Transition {
+    /// The position of the event in the log.
+    pub moment: EventId,
+    /// The agreed time of the event.
+    pub stamp: ClusterTime,
+    /// The lock.
+    pub key: Key,
+    /// The kind of the event.
+    pub what: What,
+    /// The claim that the event is about. For written data it is the grant that wrote, or fence
+    /// zero.
+    pub claim: Claim,
+    /// The claim's mode.
+    pub mode: Mode,
+    /// After a loss, the lock delay in milliseconds.
+    pub delay_ms: u64,
+    /// The name of the holder or waiter.
+    pub holder: Bytes,
+    /// The operator's name and reason, if an operator caused the event. If a worker released an item
+    /// whose attempt failed, only the reason.
+    pub cause: Option<Cause>,
+}
+
+/// The events that a server remembers of some locks.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub struct EventPage {
+    /// The events, in the order of the log.
+    pub transitions: Vec<Transition>,
+    /// The position to continue from. A client that asks for later events misses none.
+    pub upto: EventId,
+    /// Whether events may be missing between the requested position, or the beginning, and the
+    /// first event. The server may have forgotten them. Or they are of a kind that the client's
+    /// version does not know.
+    pub is_cut: bool,
+}
+
+/// A grant or a waiting claim.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub enum Claim {
+    /// A grant with this fence.
+    Grant(Fence),
+    /// A waiting claim with this ticket.
+    Ticket(TicketId),
+}
+
+/// An event without its texts.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct EventHead {
+    pub(crate) moment: EventId,
+    stamp: ClusterTime,
+    what: What,
+    claim: Claim,
+    mode: Mode,
+    delay_ms: u16,
+    /// The position of its texts: the page, and the offset in it.
+    page: usize,
+    at: usize,
+    /// The lengths of the key, the holder, the operator's name and the reason.
+    lens: [u16; 4],
+}
+
+/// The events of one zone. Adding one allocates memory only when it starts a new page.
+#[derive(Debug, Default)]
+pub(crate) struct History {
+    heads: VecDeque<EventHead>,
+    /// The texts, in the same order.
+    pages: VecDeque<Vec<u8>>,
+    /// The number of the first page.
+    page_first: usize,
+    /// The last event that was forgotten.
+    forgotten: EventId,
+    /// The number of recorded events, including forgotten ones.
+    noted: u64,
+    visits: Visits,
+}
+
+/// The events of all zones. The zones have equal shares of the room, so none makes another one
+/// forget.
+#[derive(Debug, Default)]
+pub(in crate::machine) struct Histories {
+    of: BTreeMap<ZoneId, History>,
+    /// Events up to here are unknown.
+    since: EventId,
+    /// The operators who ended sessions, with their reasons, while such a session has locks left to
+    /// remove.
+    killed: BTreeMap<SessionId, Cause>,
+    /// The number of recorded events in all zones.
+    noted: u64,
+}
+
+impl EventHead {
+    /// The size of its texts.
+    pub(crate) fn len(&self) -> usize {
+        self.lens.iter().map(|len| usize::from(*len)).sum()
+    }
+}
+
+impl Histories {
+    /// An empty record for a machine that was restored at this slot.
+    pub(in crate::machine) const fn since(slot: Slot) -> Self {
+        Self {
+            of: BTreeMap::new(),
+            killed: BTreeMap::new(),
+            since: EventId::end_of(slot),
+            noted: 0,
+        }
+    }
+
+    /// How often events were recorded or read.
+    pub(in crate::machine) fn visits(&self) -> u64 {
+        let read = self.of.values().map(|history| history.visits.get());
+        self.noted + read.sum::<u64>()
+    }
+
+    /// Limits a zone to its share of the room. That is at least two pages, so that not everything
+    /// is forgotten at once.
+    fn trim(&mut self, zone: ZoneId, most: usize) {
+        let parts = self.of.len().max(1);
+        let pages = HISTORY_BYTES_MAX / HISTORY_PAGE_BYTES / parts;
+        if let Some(history) = self.of.get_mut(&zone) {
+            history.trim((most / parts).max(1), pages.max(2));
+        }
+    }
+}
+
+impl History {
+    /// The last event that was forgotten.
+    pub(crate) const fn forgotten(&self) -> EventId {
+        self.forgotten
+    }
+
+    /// The events after a position.
+    pub(crate) fn after(&self, moment: EventId) -> impl DoubleEndedIterator<Item = &EventHead> {
+        let first = self.heads.partition_point(|head| head.moment <= moment);
+        self.heads.range(first..)
+    }
+
+    /// The average time between the last grants of a lock, and the time of the latest one. It
+    /// checks at most `looks` events.
+    pub(crate) fn pace(&self, key: &[u8], looks: usize) -> Option<(Duration, ClusterTime)> {
+        let last = self.heads.iter().rev().take(looks);
+        let last = last.inspect(|_| self.visits.add(1));
+        let granted = last.filter(|head| head.what == What::Granted && self.key(head) == key);
+        let mut granted = granted.map(|head| head.stamp).take(PACE_GRANTS);
+        let newest = granted.next()?;
+        let (mut count, mut oldest) = (0, newest);
+        for stamp in granted {
+            (count, oldest) = (count + 1, stamp);
+        }
+        // Readers that got the lock together give no information.
+        (newest > oldest).then(|| (newest.since(oldest) / count, newest))
+    }
+
+    /// The key of an event's lock, in canonical bytes.
+    pub(crate) fn key(&self, head: &EventHead) -> &[u8] {
+        let [key, ..] = self.texts(head);
+        key
+    }
+
+    fn texts(&self, head: &EventHead) -> [&[u8]; 4] {
+        self.visits.add(1);
+        let page = self.pages.get(head.page.wrapping_sub(self.page_first));
+        let mut rest = page.and_then(|page| page.get(head.at..)).unwrap_or(&[]);
+        head.lens.map(|len| {
+            let (text, behind) = rest.split_at_checked(len.into()).unwrap_or((&[], &[]));
+            rest = behind;
+            text
+        })
+    }
+
+    /// An event with its texts.
+    pub(crate) fn transition(&self, head: &EventHead) -> Transition {
+        let [key, holder, by, reason] = self.texts(head);
+        let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
+        Transition {
+            moment: head.moment,
+            stamp: head.stamp,
+            key: Key::copied(key),
+            what: head.what,
+            claim: head.claim,
+            mode: head.mode,
+            delay_ms: head.delay_ms.into(),
+            holder: Bytes::copy_from_slice(holder),
+            cause: (!reason.is_empty()).then(|| Cause {
+                by: text(by),
+                reason: text(reason),
+            }),
+        }
+    }
+
+    /// Adds the event of a claim for one of its locks.
+    fn push(&mut self, event: &ClaimEvent<'_>, key: &[u8], mode: Mode, machine: &Machine) {
+        let cause = event.cause;
+        let (by, reason) = cause.map_or(("", ""), |cause| (&cause.by, &cause.reason));
+        let texts = [key, event.holder, by.as_bytes(), reason.as_bytes()];
+        self.noted += 1;
+        let last = self.heads.back().map_or(self.forgotten, |head| head.moment);
+        let slot = machine.applied.next();
+        let number = if last.slot == slot {
+            last.number + 1
+        } else {
+            1
+        };
+        let len: usize = texts.iter().map(|text| text.len()).sum();
+        let has_room = |page: &Vec<u8>| page.len() + len <= HISTORY_PAGE_BYTES;
+        if !self.pages.back().is_some_and(has_room) {
+            // Only the first page grows, since most zones have few events.
+            let room = self.pages.back().map_or(0, |_| HISTORY_PAGE_BYTES);
+            self.pages.push_back(Vec::with_capacity(room));
+        }
+        let page = self.page_first + self.pages.len() - 1;
+        let mut at = 0;
+        if let Some(text) = self.pages.back_mut() {
+            at = text.len();
+            texts.iter().for_each(|bytes| text.extend_from_slice(bytes));
+        }
+        self.heads.push_back(EventHead {
+            moment: EventId { slot, number },
+            stamp: machine.stamp,
+            what: event.what,
+            claim: event.claim,
+            mode,
+            delay_ms: event.delay_ms,
+            page,
+            at,
+            lens: texts.map(|text| u16::try_from(text.len()).unwrap_or_default()),
+        });
+    }
+
+    /// Forgets the oldest events beyond `most`, and those whose texts exceed `pages`.
+    fn trim(&mut self, most: usize, pages: usize) {
+        while self.heads.len() > most || self.pages.len() > pages {
+            let Some(head) = self.heads.pop_front() else {
+                return;
+            };
+            self.forgotten = head.moment;
+            let first = self.heads.front().map_or(head.page, |head| head.page);
+            self.pages.drain(..first - self.page_first);
+            self.page_first = first;
+        }
+    }
+}
+
+/// An event of a claim, which is the same for each of its locks.
+struct ClaimEvent<'a> {
+    what: What,
+    claim: Claim,
+    delay_ms: u16,
+    holder: &'a [u8],
+    cause: Option<&'a Cause>,
+}
+
+impl Machine {
+    /// Records an event for all locks of a grant.
+    pub(in crate::machine) fn note_grant(
+        &mut self,
+        at: Ref<Grant>,
+        what: What,
+        cause: Option<&Cause>,
+    ) {
+        self.note_some(at, what, cause, |_| true);
+        self.note_end(at, what);
+    }
+
+    /// Records an event for some locks of a grant.
+    pub(in crate::machine) fn note_some(
+        &mut self,
+        at: Ref<Grant>,
+        what: What,
+        cause: Option<&Cause>,
+        which: impl Fn(Ref<Lock>) -> bool,
+    ) {
+        let zone = self.grants.at(at).zone;
+        self.note(zone, |machine, history| {
+            let grant = machine.grants.at(at);
+            let is_lost = matches!(what, What::Expired | What::Forced | What::Killed);
+            let event = ClaimEvent {
+                what,
+                claim: Claim::Grant(grant.fence),
+                delay_ms: if is_lost { grant.delay_ms } else { 0 },
+                holder: machine.holder_name(grant),
+                cause,
+            };
+            let holds = machine.grants.holds_of(grant).map(|(_, hold)| hold);
+            for hold in holds.filter(|hold| which(hold.lock)) {
+                let lock = machine.locks.at(hold.lock);
+                // An event for each limit would take most of a claim's time, and of the history.
+                if !is_counter(&lock.key) {
+                    let mode = machine.locks.mode_of(lock, hold.packed_mode);
+                    history.push(&event, &lock.key, mode, machine);
+                }
+            }
+        });
+    }
+
+    /// Records which operator ended a session, for the events of its locks.
+    pub(in crate::machine) fn note_kill(&mut self, session: SessionId, cause: &Cause) {
+        self.histories.killed.insert(session, cause.clone());
+    }
+
+    /// Forgets that operator, because the session has no locks left.
+    pub(in crate::machine) fn forget_kill(&mut self, session: SessionId) {
+        self.histories.killed.remove(&session);
+    }
+
+    /// The operator who ended the session of a grant, with the reason, if this server applied that
+    /// command.
+    pub(in crate::machine) fn killed_by(&self, grant: &Grant) -> Option<Cause> {
+        let session = self.sessions.at(grant.session()?);
+        self.histories.killed.get(&session.id).cloned()
+    }
+
+    /// Records that data was written on a lock.
+    pub(in crate::machine) fn note_written(&mut self, command: &Command, write: &Write) {
+        self.note(command.zone, |machine, history| {
+            let grant = write
+                .fence
+                .and_then(|fence| machine.grant_under(command.zone, fence));
+            let holder = grant.map(|at| machine.holder_name(machine.grants.at(at)));
+            let event = ClaimEvent {
+                what: What::Written,
+                claim: Claim::Grant(write.fence.unwrap_or_default()),
+                delay_ms: 0,
+                holder: holder.unwrap_or(&command.principal),
+                cause: None,
+            };
+            history.push(&event, write.key.as_bytes(), Mode::Null, machine);
+        });
+    }
+
+    /// Records an event for all locks of a waiting claim.
+    pub(in crate::machine) fn note_ticket(&mut self, at: Ref<Ticket>, what: What) {
+        self.note_entries(at, what, |_| true);
+    }
+
+    /// Records an event for some locks of a waiting claim.
+    pub(in crate::machine) fn note_entries(
+        &mut self,
+        at: Ref<Ticket>,
+        what: What,
+        which: impl Fn(Ref<Lock>) -> bool,
+    ) {
+        let zone = self.tickets.at(at).zone;
+        self.note(zone, |machine, history| {
+            let ticket = machine.tickets.at(at);
+            let event = ClaimEvent {
+                what,
+                claim: Claim::Ticket(ticket.id),
+                delay_ms: 0,
+                holder: machine.waiter_name(ticket),
+                cause: None,
+            };
+            if let Some(asked) = ticket.asked().filter(|asked| asked.indirect().is_some()) {
+                for part in asked.iter() {
+                    history.push(&event, part.key.as_bytes(), part.mode, machine);
+                }
+                return;
+            }
+            let wanted = machine.wanted_by(ticket);
+            for wanted in wanted.filter(|wanted| which(wanted.lock)) {
+                let lock = machine.locks.at(wanted.lock);
+                let mode = machine.locks.mode_of(lock, wanted.packed_mode);
+                history.push(&event, &lock.key, mode, machine);
+            }
+        });
+    }
+
+    fn note(&mut self, zone: ZoneId, tell: impl FnOnce(&Self, &mut History)) {
+        let mut histories = core::mem::take(&mut self.histories);
+        let (forgotten, zones) = (histories.since, histories.of.len());
+        // This is the final size, plus one claim. Growing in the middle of an entry would take
+        // milliseconds.
+        let room = self.limits.history / (zones + 1) + CLAIM_KEYS_MAX;
+        let begin = || History {
+            heads: VecDeque::with_capacity(room),
+            forgotten,
+            ..History::default()
+        };
+        let history = histories.of.entry(zone).or_insert_with(begin);
+        let before = history.noted;
+        tell(self, history);
+        histories.noted += history.noted - before;
+        if histories.of.len() > zones {
+            // With another zone, each one has a smaller share.
+            for zone in histories.of.keys().copied().collect::<Vec<ZoneId>>() {
+                histories.trim(zone, self.limits.history);
+            }
+        } else {
+            histories.trim(zone, self.limits.history);
+        }
+        self.histories = histories;
+    }
+
+    /// How many events of locks were recorded since this server began to apply the log.
+    pub const fn noted(&self) -> u64 {
+        self.histories.noted
+    }
+
+    /// The events of a zone. `None` if there were none, as far as is known.
+    pub(crate) fn history(&self, zone: ZoneId) -> Option<&History> {
+        self.histories.of.get(&zone)
+    }
+
+    /// Whether a zone has events after a position, or may have had.
+    pub(crate) fn has_events_after(&self, zone: ZoneId, moment: EventId) -> bool {
+        let history = self.history(zone);
+        let last = history.map(|it| it.heads.back().map_or(it.forgotten, |head| head.moment));
+        last.unwrap_or(self.histories.since) > moment
+    }
+
+    /// The events of each zone.
+    pub(crate) fn histories(&self) -> impl Iterator<Item = (ZoneId, &History)> {
+        let all = self.histories.of.iter();
+        all.map(|(zone, history)| (*zone, history))
+    }
+}

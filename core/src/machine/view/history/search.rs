@@ -1,0 +1,127 @@
+//! Searches the events of a zone, in slices.
+
+use super::{EventHead, EventId, EventPage, History, Transition};
+use crate::base::ids::ZoneId;
+use crate::base::limits::{HISTORY_ANSWER_BYTES, HISTORY_PAGE_MAX};
+use crate::machine::{Machine, ReadBudget};
+use alloc::vec::Vec;
+use core::task::{Poll, ready};
+
+/// A search for one page of the events that had happened when it began.
+#[derive(Debug)]
+pub(crate) struct EventSearch {
+    zone: ZoneId,
+    /// `None` selects the latest events.
+    after: Option<EventId>,
+    limit: usize,
+    end: EventId,
+    /// The last event that was visited.
+    visited: Option<EventId>,
+    found: Vec<Transition>,
+    bytes: usize,
+    is_cut: bool,
+}
+
+impl EventSearch {
+    /// Begins to search the events after a position, or the latest ones.
+    pub(crate) fn new(
+        machine: &Machine,
+        zone: ZoneId,
+        after: Option<EventId>,
+        limit: usize,
+    ) -> Self {
+        Self {
+            zone,
+            after,
+            limit: limit.clamp(1, HISTORY_PAGE_MAX),
+            end: EventId::end_of(machine.applied),
+            visited: None,
+            found: Vec::new(),
+            bytes: 0,
+            is_cut: false,
+        }
+    }
+
+    /// Continues the search. `is_meant` selects locks, and reads a key `passes` times for that.
+    pub(crate) fn resume(
+        &mut self,
+        machine: &Machine,
+        (is_meant, passes): (&impl Fn(&[u8]) -> bool, usize),
+        budget: &mut ReadBudget,
+    ) -> Poll<EventPage> {
+        let none = History::default();
+        let history = machine.history(self.zone);
+        let forgotten = history.map_or(machine.histories.since, History::forgotten);
+        let (history, end) = (history.unwrap_or(&none), self.end);
+        let Some(asked) = self.after else {
+            let earlier = match self.visited {
+                Some(visited) => history.heads.partition_point(|head| head.moment < visited),
+                None => history.heads.partition_point(|head| head.moment <= end),
+            };
+            let heads = history.heads.range(..earlier).rev();
+            let is_full = ready!(self.visit((history, heads), (is_meant, passes), budget));
+            self.found.reverse();
+            // A client that asked for this many knows that there may be earlier ones.
+            self.is_cut = EventId::default() < forgotten && !is_full;
+            return Poll::Ready(self.page(end));
+        };
+        let from = self.visited.unwrap_or(asked);
+        let has_gap = from < forgotten;
+        // A page has no gap between its events. The next page reports it.
+        let goes_on = has_gap && !self.found.is_empty() || {
+            self.is_cut |= has_gap;
+            let heads = history.after(from).take_while(|head| head.moment <= end);
+            ready!(self.visit((history, heads), (is_meant, passes), budget))
+        };
+        let last = self.found.last().map(|event| event.moment);
+        let upto = last.filter(|_| goes_on).unwrap_or(end).max(asked);
+        Poll::Ready(self.page(upto))
+    }
+
+    /// Adds the events that fit in one answer, at least one. Returns whether more follow.
+    fn visit<'a>(
+        &mut self,
+        (history, heads): (&History, impl Iterator<Item = &'a EventHead>),
+        (is_meant, passes): (&impl Fn(&[u8]) -> bool, usize),
+        budget: &mut ReadBudget,
+    ) -> Poll<bool> {
+        for head in heads {
+            let key = history.key(head);
+            budget.count_passes(key, passes);
+            if is_meant(key) {
+                self.bytes += head.len();
+                let has_room = self.found.len() < self.limit && self.bytes <= HISTORY_ANSWER_BYTES;
+                if !has_room && !self.found.is_empty() {
+                    return Poll::Ready(true);
+                }
+                budget.count_row(head.len());
+                self.found.push(history.transition(head));
+            }
+            self.visited = Some(head.moment);
+            ready!(budget.poll());
+        }
+        Poll::Ready(false)
+    }
+
+    fn page(&mut self, upto: EventId) -> EventPage {
+        EventPage {
+            transitions: core::mem::take(&mut self.found),
+            upto,
+            is_cut: self.is_cut,
+        }
+    }
+}
+
+impl Machine {
+    /// The events of the selected locks of a zone after a position, or the latest ones.
+    pub(crate) fn event_page(
+        &self,
+        zone: ZoneId,
+        after: Option<EventId>,
+        limit: usize,
+        is_meant: impl Fn(&[u8]) -> bool,
+    ) -> EventPage {
+        let mut search = EventSearch::new(self, zone, after, limit);
+        ReadBudget::unlimited(|budget| search.resume(self, (&is_meant, 1), budget))
+    }
+}

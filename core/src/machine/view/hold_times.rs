@@ -1,0 +1,52 @@
+//! Records how grants end and how long they were held, for metrics. This is not part of the agreed
+//! state.
+
+use super::history::What;
+use crate::base::ids::ZoneId;
+use crate::collections::table::Ref;
+use crate::machine::Machine;
+use crate::machine::store::records::Grant;
+use core::time::Duration;
+
+/// A grant that ended.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct Ended {
+    /// The tenant.
+    pub zone: ZoneId,
+    /// The kind of its end.
+    pub what: What,
+    /// How long it was held, in agreed time.
+    pub held: Duration,
+}
+
+impl What {
+    /// Whether this event ends a grant.
+    const fn is_end(self) -> bool {
+        match self {
+            Self::Released | Self::Replaced | Self::Expired | Self::Forced | Self::Killed => true,
+            Self::Waits
+            | Self::Left
+            | Self::Granted
+            | Self::Converted
+            | Self::Revoked
+            | Self::Freed
+            | Self::Written => false,
+        }
+    }
+}
+
+impl Machine {
+    /// Records an event of a grant, if it ends the grant.
+    pub(in crate::machine) fn note_end(&mut self, at: Ref<Grant>, what: What) {
+        if what.is_end() {
+            let grant = self.grants.at(at);
+            let (zone, held) = (grant.zone, self.stamp.since(grant.since));
+            self.ended.push(Ended { zone, what, held });
+        }
+    }
+
+    /// The grants that the last entry ended.
+    pub(crate) fn ended(&self) -> &[Ended] {
+        &self.ended
+    }
+}

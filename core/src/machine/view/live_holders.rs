@@ -1,0 +1,82 @@
+//! Finds the live holders of a shared lock, in slices. When many holders expire at once, their records
+//! stay until later entries have room (rule 42).
+
+use crate::base::ids::{Fence, ZoneId};
+use crate::base::limits::HOLDERS_SHOWN_MAX;
+use crate::collections::table::Ref;
+use crate::machine::store::records::{Grant, Hold, Lock};
+use crate::machine::{Machine, ReadBudget};
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+use core::task::Poll;
+
+/// How far one query has come in the locks that have expired holders, by key.
+#[derive(Debug, Default)]
+pub(crate) struct HolderSearches(BTreeMap<Vec<u8>, HolderSearch>);
+
+#[derive(Debug, Default)]
+struct HolderSearch {
+    /// The last holder that was visited.
+    last: Fence,
+    /// The holders up to there that had not expired.
+    live: Vec<Fence>,
+}
+
+impl Machine {
+    fn still_holds(&self, grant: &Grant) -> bool {
+        self.is_alive(grant) && !grant.is_lost()
+    }
+
+    /// Passes the expired holders that the view of a lock would have to skip.
+    pub(crate) fn skip_expired_holders(
+        &self,
+        (zone, key): (ZoneId, &[u8]),
+        searches: &mut HolderSearches,
+        budget: &mut ReadBudget,
+    ) -> Poll<()> {
+        let Some(at) = self.locks.named(zone, key) else {
+            return Poll::Ready(());
+        };
+        // If the last holder was removed, the search begins anew.
+        let search = searches.0.remove(key);
+        let search = search.filter(|it| self.grants.named(zone, &it.last).is_some());
+        let mut has_skipped = search.is_some();
+        let (mut search, mut result) = (search.unwrap_or_default(), Poll::Ready(()));
+        let lock = (at, self.locks.at(at));
+        for (grant, _) in self.grants.holders_after(lock, search.last) {
+            if search.live.len() >= HOLDERS_SHOWN_MAX || result.is_pending() {
+                break;
+            }
+            search.last = grant.fence;
+            if self.still_holds(grant) {
+                search.live.push(grant.fence);
+            } else {
+                budget.count_record();
+                (has_skipped, result) = (true, budget.poll());
+            }
+        }
+        if has_skipped {
+            searches.0.insert(key.to_vec(), search);
+        }
+        result
+    }
+
+    /// The holders of a lock that have not expired, in the order of their fences.
+    pub(in crate::machine) fn live_holders<'a>(
+        &'a self,
+        (at, lock): (Ref<Lock>, &'a Lock),
+        searches: &'a HolderSearches,
+    ) -> impl Iterator<Item = (&'a Grant, &'a Hold)> {
+        let search = searches.0.get(&*lock.key);
+        let last = search.map(|it| it.last).unwrap_or_default();
+        let known = search.into_iter().flat_map(|it| &it.live);
+        let known = known.filter_map(move |fence| {
+            let grant = self.grants.get(lock.zone, fence)?;
+            let mut holds = self.grants.holds_of(grant).map(|(_, hold)| hold);
+            Some((grant, holds.find(|hold| hold.lock == at)?))
+        });
+        let later = self.grants.holders_after((at, lock), last);
+        let all = known.chain(later.filter(move |(grant, _)| grant.fence > last));
+        all.filter(|(grant, _)| self.still_holds(grant))
+    }
+}

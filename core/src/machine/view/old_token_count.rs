@@ -1,0 +1,41 @@
+//! Counts the grants and sessions that are older than a change of the token key, in slices.
+
+use crate::base::ids::Slot;
+use crate::base::time::ClusterTime;
+use crate::machine::{Machine, Origin};
+
+/// The slots of each table that one slice visits.
+const SLICE_SLOTS: usize = if cfg!(test) { 1 } else { 8 << 10 };
+
+/// A count of the grants and sessions that began at or before a position of the log, and have not
+/// ended. It may include some that end while it runs.
+#[derive(Debug)]
+pub struct OlderCount {
+    than: (Slot, ClusterTime),
+    /// The first slot that was not visited. A record keeps its slot.
+    next: usize,
+    count: usize,
+}
+
+impl OlderCount {
+    /// Begins to count.
+    pub const fn new(than: (Slot, ClusterTime)) -> Self {
+        let (next, count) = (0, 0);
+        Self { than, next, count }
+    }
+
+    /// Does one slice. After the last one it returns the count.
+    pub fn resume(&mut self, machine: &Machine) -> Option<usize> {
+        let ((slot, stamp), slots) = (self.than, self.next..self.next + SLICE_SLOTS);
+        self.next = slots.end;
+        let first_newer = machine.session_id(Origin::after(slot));
+        let sessions = machine.sessions.iter_in(slots.clone());
+        let sessions =
+            sessions.filter(|(at, it)| it.id < first_newer && machine.is_session_alive(*at));
+        let grants = machine.grants.iter_in(slots);
+        let grants = grants.filter(|(_, it)| it.since <= stamp && machine.is_alive(it));
+        self.count += sessions.count() + grants.count();
+        let end = machine.sessions.slots().max(machine.grants.slots());
+        (self.next >= end).then_some(self.count)
+    }
+}

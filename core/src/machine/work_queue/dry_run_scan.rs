@@ -1,0 +1,117 @@
+//! Explains a take whose search is too long for one slice of a query.
+//!
+//! A dry run cannot remember what it skips. So it visits all items of the queue by their numbers, and
+//! keeps the first free channels in the worker's order. Like a list, it sees each channel as it is in the
+//! slice that visits it.
+
+use super::Search;
+use super::search::FreeChannel;
+use crate::base::ids::{ItemId, ZoneId};
+use crate::base::limits::SEARCH_STEPS_MAX;
+use crate::machine::store::queue_key::QueueKey;
+use crate::machine::store::{Walk, WalkPosition};
+use crate::machine::{DryRun, Machine, Origin, ReadBudget};
+use crate::protocol::answer::Refusal;
+use crate::protocol::command::{Command, Operation};
+use crate::protocol::key::Key;
+use crate::protocol::selector::Selector;
+use crate::protocol::worker_request::Take;
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+use core::ops::Bound;
+use core::task::{Poll, ready};
+
+/// How often a channel is read to find its taints, limits and locks, roughly.
+const CHANNEL_PASSES: usize = 16;
+
+/// How far the items of a queue were visited for a worker.
+#[derive(Debug)]
+pub(crate) struct ChannelScan {
+    take: Take,
+    walk: Walk,
+    /// The most channels to keep.
+    choices: usize,
+    from: Bound<ItemId>,
+    free: BTreeMap<WalkPosition, FreeChannel>,
+}
+
+impl ChannelScan {
+    /// `None` if workers cannot have this key.
+    fn new(machine: &Machine, (zone, workers): (ZoneId, &Key)) -> Option<Self> {
+        let take = Take::of(workers)?;
+        let (walk, choices) = machine.walk_of((zone, workers), take.order);
+        Some(Self {
+            take,
+            walk,
+            choices,
+            from: Bound::Unbounded,
+            free: BTreeMap::new(),
+        })
+    }
+
+    /// Continues the scan, and returns the channels to choose from at the end.
+    fn resume(
+        &mut self,
+        machine: &Machine,
+        (zone, workers): (ZoneId, &Key),
+        queue_key: QueueKey,
+        budget: &mut ReadBudget,
+    ) -> Poll<Vec<FreeChannel>> {
+        let passes = CHANNEL_PASSES + self.take.selector.as_ref().map_or(0, Selector::terms);
+        for item in machine.items_from((zone, workers.queue()), self.from) {
+            let channel = &item.channel;
+            budget.count_passes(channel.as_bytes(), passes);
+            if let Some(position) = machine.items.position_in(self.walk, item)
+                && self.would_keep(position)
+                && machine.accepts(zone, &self.take, channel.as_bytes())
+                && let Ok(parts) = machine.locks_of_channel((zone, channel), queue_key)
+            {
+                budget.count_passes(channel.as_bytes(), CHANNEL_PASSES * parts.len());
+                self.free.insert(position, (channel.clone(), parts));
+                if self.free.len() > self.choices {
+                    self.free.pop_last();
+                }
+            }
+            self.from = Bound::Excluded(item.id);
+            ready!(budget.poll());
+        }
+        Poll::Ready(core::mem::take(&mut self.free).into_values().collect())
+    }
+
+    fn would_keep(&self, position: WalkPosition) -> bool {
+        self.free.len() < self.choices || self.free.keys().next_back() > Some(&position)
+    }
+}
+
+impl Machine {
+    /// Does one slice of [`Self::dry_run`].
+    pub(crate) fn resume_dry_run(
+        &self,
+        command: &Command,
+        scan: &mut Option<ChannelScan>,
+        budget: &mut ReadBudget,
+    ) -> Poll<DryRun> {
+        let Operation::Acquire(acquire) = &command.operation else {
+            return Poll::Ready(self.dry_run(command));
+        };
+        let asked = acquire.asked();
+        let workers = (command.zone, &asked.last().key);
+        let Some(begun) = scan else {
+            let outcome = self.dry_run(command);
+            if outcome == DryRun::Fail(Refusal::Outdated) {
+                budget.count(SEARCH_STEPS_MAX * CHANNEL_PASSES);
+                *scan = ChannelScan::new(self, workers);
+            }
+            return if scan.is_some() {
+                Poll::Pending
+            } else {
+                Poll::Ready(outcome)
+            };
+        };
+        let ticket = Origin::after(self.applied).ticket();
+        let queue_key = QueueKey::of_claim(self.stamp, acquire.priority, ticket);
+        let search = Search::after_scan(ready!(begun.resume(self, workers, queue_key, budget)));
+        let outcome = self.foresee_indirect((command, acquire), queue_key, search);
+        Poll::Ready(outcome.unwrap_or_else(DryRun::Fail))
+    }
+}

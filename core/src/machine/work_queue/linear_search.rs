@@ -1,0 +1,84 @@
+//! The search for a channel by the rules of the second level. It passes all ready channels that the worker
+//! does not accept or that a limit stops, and is counted when it is over.
+
+use crate::base::hash::hash64_after;
+use crate::base::ids::ZoneId;
+use crate::collections::table::Ref;
+use crate::machine::Machine;
+use crate::machine::execute::indirect_claims::Resolved;
+use crate::machine::store::queue_key::QueueKey;
+use crate::machine::store::records::Lock;
+use crate::machine::store::{Turn, Walk};
+use crate::protocol::key::{Key, is_counter};
+use crate::protocol::lock_set::Part;
+use crate::protocol::worker_request::{ChannelOrder, Take};
+use alloc::vec::Vec;
+
+/// The number of channels that the random order shuffles.
+const SHUFFLED: usize = 32;
+
+impl Machine {
+    /// The channel that a worker gets, with the counters of its limits. `passed` counts the work.
+    pub(super) fn walk_channels(
+        &self,
+        (zone, workers): (ZoneId, &Key),
+        queue_key: QueueKey,
+        passed: &mut usize,
+    ) -> Option<Resolved> {
+        let queue = self.items.queue(zone, workers.queue());
+        let (queue, take) = (queue.filter(|it| it.ready() > 0)?, Take::of(workers)?);
+        let fence = self.zones.get(&zone).map_or(0, |zone| zone.fence.get());
+        let random = hash64_after(fence, &self.stamp.as_nanos().to_le_bytes());
+        let takes_turns = take.order == ChannelOrder::RoundRobin;
+        let next = takes_turns.then(|| self.items.next_turn(zone, workers));
+        let (order, first, kind) = (take.order, next.unwrap_or(random), None);
+        let ready = self.items.ready(queue, &[], Walk { order, first, kind });
+        let ready = ready.inspect(|_| *passed += 1);
+        let ready = ready.map(|at| &self.items.at(at).channel);
+        let mut ready = ready.filter(|channel| self.accepts(zone, &take, channel.as_bytes()));
+        let mut first: Vec<&Key> = Vec::new();
+        if take.order == ChannelOrder::Random {
+            first.extend(ready.by_ref().take(SHUFFLED));
+            first.sort_by_cached_key(|channel| hash64_after(random, channel.as_bytes()));
+        }
+        for channel in first.into_iter().chain(ready) {
+            match self.locks_of_channel((zone, channel), queue_key) {
+                Ok(parts) => {
+                    let turn = takes_turns.then(|| Turn {
+                        workers: workers.clone(),
+                        channel: channel.clone(),
+                    });
+                    return Some(Resolved::free(parts, turn));
+                }
+                Err(lock) if self.stops_whole_queue(zone, &lock) => return None,
+                Err(_) => {}
+            }
+        }
+        None
+    }
+
+    /// The lock of a worker that came before a claim for these locks and can get a channel, as far as the
+    /// entry's budget lets it be found.
+    pub(super) fn walk_for_earlier_worker(
+        &mut self,
+        (zone, turn): (ZoneId, QueueKey),
+        parts: &[Part],
+    ) -> Option<Ref<Lock>> {
+        let keys = parts.iter().map(|part| part.key.as_bytes());
+        let counters: Vec<&[u8]> = keys.filter(|key| is_counter(key)).collect();
+        if counters.is_empty() {
+            return None;
+        }
+        for lock in self.workers_for(zone, &counters, None) {
+            let front = self.first_turn_at(lock).filter(|front| *front < turn);
+            let front = front.filter(|_| self.budget.may_pass_channels())?;
+            let (key, mut passed) = (Key::copied(&self.locks.at(lock).key), 0);
+            let channel = self.walk_channels((zone, &key), front, &mut passed);
+            self.budget.spend_channels(passed);
+            if channel.is_some() {
+                return Some(lock);
+            }
+        }
+        None
+    }
+}

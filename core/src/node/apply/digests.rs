@@ -1,0 +1,187 @@
+//! Compares the states of servers. Equal logs give equal states (invariant A4), so each ping
+//! carries a digest of the sender's state. A server that is alone with its state stops: a flipped
+//! bit of memory, or a bug that shows on one machine only, costs a server and no lock.
+//!
+//! The digest covers requests and answers, not the tables behind them. A flipped bit shows when an
+//! answer first depends on it.
+
+use crate::base::ids::{Boot, NodeId, Slot};
+use crate::base::limits::{CHECK_QUORUM, ELECTION_TIMEOUT, WINDOW_SLOTS_MAX};
+use crate::base::time::HostTime;
+use crate::machine::Form;
+use crate::node::Node;
+use crate::node::output::Halt;
+use crate::replica::message::Digest;
+use alloc::collections::{BTreeMap, VecDeque};
+
+/// What a peer reported about its state.
+#[derive(Clone, Copy, Debug, Default)]
+struct PeerDigest {
+    /// The start of the peer that reported. After a restart it has read its state anew.
+    boot: Boot,
+    /// When the peer last reported.
+    at: HostTime,
+    /// The digest of a slot that this server has not reached yet.
+    ahead: Option<Digest>,
+    /// The last slot at which both states were equal. This remains true when the peer is gone.
+    agreed: Option<Slot>,
+    /// The first slot at which the states differed.
+    differs: Option<Slot>,
+}
+
+impl PeerDigest {
+    /// Whether the peer reported recently. Only such peers count as different, or the few servers
+    /// that are left could stop because of one that is gone.
+    fn is_there(&self, now: HostTime) -> bool {
+        now.since(self.at) < CHECK_QUORUM
+    }
+}
+
+/// The digests of this server and of its peers.
+#[derive(Debug, Default)]
+pub(in crate::node) struct Digests {
+    /// The digests of this server after each of the last slots that it applied.
+    own: VecDeque<u64>,
+    /// The slot of the last digest.
+    last: Slot,
+    heard: BTreeMap<NodeId, PeerDigest>,
+    /// Since when this server has been alone with its state.
+    alone: Option<HostTime>,
+}
+
+impl Digests {
+    fn note(&mut self, Digest { slot, hash }: Digest) {
+        if slot != self.last.next() {
+            self.own.clear(); // a snapshot replaced the slots in between
+        }
+        if self.own.len() == WINDOW_SLOTS_MAX {
+            self.own.pop_front();
+        }
+        self.own.push_back(hash);
+        self.last = slot;
+    }
+
+    /// Whether a peer's digest equals this server's for the same slot. None if this server no
+    /// longer has a digest for that slot.
+    fn compare(&self, theirs: Digest) -> Option<bool> {
+        let back = self.last.get().checked_sub(theirs.slot.get())?;
+        let index = self
+            .own
+            .len()
+            .checked_sub(usize::try_from(back).ok()? + 1)?;
+        self.own.get(index).map(|own| *own == theirs.hash)
+    }
+
+    fn hear(&mut self, now: HostTime, (from, boot): (NodeId, Boot), digest: Digest) {
+        let last = self.last;
+        let mut heard = self.heard.get(&from).copied().unwrap_or_default();
+        if boot < heard.boot {
+            return; // a late message
+        }
+        if boot > heard.boot {
+            let agreed = heard.agreed;
+            heard = PeerDigest {
+                boot,
+                agreed,
+                ..PeerDigest::default()
+            };
+        }
+        // The earliest digest is kept. Otherwise a peer that is always ahead would never be
+        // compared.
+        let theirs = heard.ahead.take().unwrap_or(digest);
+        if theirs.slot > last {
+            heard.ahead = Some(theirs);
+        } else {
+            match self.compare(theirs) {
+                Some(true) => (heard.agreed, heard.differs) = (Some(theirs.slot), None),
+                Some(false) => heard.differs = heard.differs.or(Some(theirs.slot)),
+                None => {}
+            }
+        }
+        heard.at = now;
+        self.heard.insert(from, heard);
+        let is_alone = self.is_alone(now);
+        self.alone = is_alone.then(|| self.alone.unwrap_or(now));
+    }
+
+    /// Whether the servers that differ from this one are at least as many as those that support it,
+    /// itself included. If only two servers are left and differ, both stop, since nothing shows
+    /// which one is right.
+    ///
+    /// A peer supports this server if it had the same state at the slot where the others differ,
+    /// even if it is gone by now. A peer that is connected and has not differed counts too, as it
+    /// may still agree.
+    fn is_alone(&self, now: HostTime) -> bool {
+        let heard = || self.heard.values();
+        let differ = heard().filter(|heard| heard.is_there(now) && heard.differs.is_some());
+        let at = differ.clone().filter_map(|heard| heard.differs).max();
+        let stand_by = heard()
+            .filter(|heard| heard.differs.is_none() && (heard.is_there(now) || heard.agreed >= at));
+        differ.count() > stand_by.count()
+    }
+
+    /// When this server stops if it is still alone. The digest of a third server may be on its way
+    /// until then.
+    pub(in crate::node) fn wake_at(&self) -> Option<HostTime> {
+        self.alone.map(|since| since.plus(ELECTION_TIMEOUT))
+    }
+
+    /// How many peers had the same state as this server.
+    pub(in crate::node) fn agreeing(&self) -> usize {
+        let heard = self.heard.values();
+        heard
+            .filter(|heard| heard.agreed.is_some() && heard.differs.is_none())
+            .count()
+    }
+}
+
+impl Node {
+    /// Records the digest after an entry was applied, or of an initial state.
+    pub(in crate::node) fn note_digest(&mut self) {
+        if self.machine.form() == Form::Full {
+            let digest = Digest {
+                slot: self.machine.applied(),
+                hash: self.machine.digest(),
+            };
+            self.digests.note(digest);
+            self.replica.tell_digest(digest);
+        }
+    }
+
+    /// Starts anew with another state. Digests that were received for the old one say nothing about
+    /// it.
+    pub(in crate::node) fn begin_digests(&mut self) {
+        self.digests = Digests::default();
+        self.note_digest();
+    }
+
+    /// A peer that keeps locks reported its state.
+    pub(in crate::node) fn hear_digest(
+        &mut self,
+        from: NodeId,
+        boot: Boot,
+        digest: Option<Digest>,
+    ) {
+        let shared = self.machine.shared();
+        let is_member = |node: &NodeId| shared.member(*node).is_some();
+        self.digests.heard.retain(|node, _| is_member(node));
+        if let Some(digest) = digest.filter(|_| is_member(&from)) {
+            self.digests.hear(self.now, (from, boot), digest);
+        }
+    }
+
+    /// Stops this server if it has been alone with its state for the whole timeout.
+    pub(in crate::node) fn tick_digests(&mut self) {
+        if self.digests.wake_at().is_none_or(|at| self.now < at) {
+            return;
+        }
+        self.digests.alone = None;
+        if self.digests.is_alone(self.now) {
+            let slot = self.machine.applied();
+            self.halt(Halt::StateDiverged { slot });
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,138 @@
+//! Raises the level of the machine once all servers of the cluster support it.
+
+use super::Node;
+use super::output::{Failure, Output};
+use crate::base::ids::{Slot, TraceId};
+use crate::base::level::Level;
+use crate::base::time::HostTime;
+use crate::machine::Form;
+use crate::protocol::log_codec::{self, Notice};
+use crate::replica::message::Proposal;
+use core::time::Duration;
+
+/// How long this server waits for its notice to appear in the log before it repeats it.
+const REPEAT_AFTER: Duration = Duration::from_secs(1);
+
+/// Why a command is refused before its level.
+const TOO_OLD: &str = "some servers run a version without this feature: upgrade them first";
+
+/// What this server has stored and sent about levels.
+#[derive(Debug)]
+pub(super) struct Levels {
+    /// The level in the superblock.
+    stored: Level,
+    /// The highest level that the host was asked to store.
+    storing: Level,
+    /// The level of the newest snapshot, which may be under construction.
+    pub(super) of_snapshot: Level,
+    /// The last notice, and when it may be repeated.
+    sent: Option<(Notice, HostTime)>,
+}
+
+impl Levels {
+    pub(super) const fn new(of_snapshot: Level) -> Self {
+        Self {
+            stored: Level::LATEST,
+            storing: Level::LATEST,
+            of_snapshot,
+            sent: None,
+        }
+    }
+
+    /// When `notice` may be sent.
+    fn due(&self, notice: Notice, now: HostTime) -> HostTime {
+        let repeated = self.sent.filter(|(sent, _)| *sent == notice);
+        repeated.map_or(now, |(_, at)| at.max(now))
+    }
+}
+
+impl Node {
+    /// Sets the level that the superblock has, before the first step. The default is the latest one,
+    /// with which a cluster is founded.
+    #[must_use]
+    pub const fn with_stored_level(mut self, level: Level) -> Self {
+        (self.levels.stored, self.levels.storing) = (level, level);
+        self
+    }
+
+    /// Asks the host to store the level that the leader has requested, or that the log has reached.
+    /// A server that joins later learns it in the second way.
+    pub(super) fn store_level(&mut self) {
+        let level = self.machine.level_to_store();
+        if let Some(level) = level.filter(|level| *level > self.levels.storing && !self.halted) {
+            self.levels.storing = level;
+            self.out.push(Output::StoreLevel { level });
+        }
+    }
+
+    pub(super) fn on_level_stored(&mut self, level: Level) {
+        self.levels.stored = self.levels.stored.max(level);
+    }
+
+    /// Whether only a snapshot can keep the first release from this server's data. At level 2 the
+    /// superblock must stay readable for the program of that level, which has the same format.
+    pub(super) fn needs_snapshot_of_level(&self) -> bool {
+        !self.levels.stored.is_stored()
+            && self.levels.of_snapshot == Level::FIRST
+            && self.machine.level() == Level::IN_TIME
+            && self.machine.form() == Form::Full
+            && self.machine.applied() == self.replica.decided()
+    }
+
+    /// Refuses a command that needs a higher level than the cluster has. A server does not know that
+    /// level before its first entry, or while it applies its log again, so the client may retry.
+    pub(super) fn check_level(&self, needed: Level) -> Result<(), Failure> {
+        let applied = self.machine.applied();
+        if self.machine.level() >= needed {
+            Ok(())
+        } else if applied == Slot::default() || applied < self.readiness.begun_at() {
+            Err(Failure::NoQuorum)
+        } else {
+            Err(Failure::Invalid(TOO_OLD))
+        }
+    }
+
+    /// The notice that this server has to send, if any.
+    fn notice(&self) -> Option<Notice> {
+        let is_new = self.machine.applied() == Slot::default();
+        if is_new || self.machine.level() == Level::LATEST || self.replica.leader().is_none() {
+            return None;
+        }
+        let (node, boot) = self.identity();
+        if !self.machine.has_reported_level(node, boot) {
+            let level = Level::LATEST.get();
+            return Some(Notice::Knows { node, boot, level });
+        }
+        let stored = self.levels.stored;
+        if stored > self.machine.level() && !self.machine.has_stored_level(node, stored) {
+            let level = stored.get();
+            return Some(Notice::Stored { node, level });
+        }
+        let is_running = |member, start| {
+            let is_heard = self.readiness.hears(self.now, member);
+            (member, start) == (node, boot)
+                || is_heard && self.replica.start_of(member) == Some(start)
+        };
+        let step = || self.machine.next_upgrade_step(is_running);
+        self.replica.leads().then(step).flatten()
+    }
+
+    pub(super) fn tick_levels(&mut self) {
+        let is_due = |notice: &Notice| self.levels.due(*notice, self.now) <= self.now;
+        if let Some(notice) = self.notice().filter(is_due) {
+            self.levels.sent = Some((notice, self.now.plus(REPEAT_AFTER)));
+            // No caller waits for the notice, and it has no answer.
+            let proposal = Proposal {
+                number: 0,
+                command: log_codec::encode_notice(notice),
+                trace: TraceId::default(),
+            };
+            self.replica.propose(alloc::vec![proposal]);
+        }
+    }
+
+    pub(super) fn levels_wake_at(&self) -> Option<HostTime> {
+        let notice = self.notice()?;
+        Some(self.levels.due(notice, self.now))
+    }
+}

@@ -1,0 +1,65 @@
+//! Finds the pending commands of a client, so that a retry counts for no rate.
+//!
+//! Commands are indexed when the index is asked. So it costs nothing in a cluster without rates.
+
+use super::PendingCommands;
+use crate::base::ids::{RequestId, RequestSeq, SessionId, ZoneId};
+use crate::protocol::command::Client;
+use alloc::collections::{BTreeSet, VecDeque};
+
+/// What all copies of a request have in common.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+enum RequestName {
+    Key(ZoneId, RequestId),
+    Numbered(ZoneId, SessionId, RequestSeq),
+}
+
+impl RequestName {
+    const fn of(zone: ZoneId, client: Client) -> Option<Self> {
+        match client {
+            Client::None => None,
+            Client::Key(id) => Some(Self::Key(zone, id)),
+            Client::Session { id, seq, .. } => Some(Self::Numbered(zone, id, seq)),
+        }
+    }
+}
+
+/// The requests of commands, with their numbers. Some have been answered.
+#[derive(Debug, Default)]
+pub(super) struct ClientIndex {
+    by_name: BTreeSet<(RequestName, u64)>,
+    /// The same, in the order in which they are checked for removal.
+    to_check: VecDeque<(RequestName, u64)>,
+    /// The number of the first command that is not indexed.
+    next: u64,
+}
+
+impl PendingCommands {
+    /// Whether a request of this client waits for the log, so that the next one repeats it.
+    pub(in crate::node) fn has_request(&mut self, zone: ZoneId, client: Client) -> bool {
+        let Some(name) = RequestName::of(zone, client) else {
+            return false;
+        };
+        let (commands, left, index) = (&self.commands, &self.left, &mut self.clients);
+        let is_pending =
+            |number: &u64| commands.get(*number).is_some() || left.contains_key(number);
+        let from = core::mem::replace(&mut index.next, self.seq + 1);
+        let new_left = left.range(from..).map(|(number, it)| (*number, it));
+        for (number, waiting) in commands.iter_from(from).chain(new_left) {
+            if let Some(name) = RequestName::of(waiting.caller.zone, waiting.caller.client) {
+                index.by_name.insert((name, number));
+                index.to_check.push_back((name, number));
+            }
+            // Two are checked for each that is added, so the index shrinks with the commands.
+            for _ in 0..2 {
+                match index.to_check.pop_front() {
+                    Some(old) if is_pending(&old.1) => index.to_check.push_back(old),
+                    Some(old) => drop(index.by_name.remove(&old)),
+                    None => {}
+                }
+            }
+        }
+        let mut copies = index.by_name.range((name, 0)..=(name, u64::MAX));
+        copies.any(|(_, number)| is_pending(number))
+    }
+}

@@ -1,0 +1,96 @@
+//! Cleans up after an earlier start of this server. Its callers lost their connections, so their
+//! queue entries are given up.
+
+use super::AbandonedTicket;
+use crate::base::ids::{Boot, TicketId, ZoneId};
+use crate::base::level::Level;
+use crate::machine::Form;
+use crate::node::Node;
+use crate::protocol::command::{Client, CommandId, Operation};
+use alloc::vec::Vec;
+
+/// Commands of this server that may be on their way to the log before it gives up more queue
+/// entries.
+pub(in crate::node) const OPEN_MAX: usize = 256;
+
+/// The progress of this cleanup.
+#[derive(Debug, Default)]
+pub(in crate::node) enum Earlier {
+    /// No leader is known yet.
+    #[default]
+    New,
+    /// The first command of this start is on its way to the log. Once it is applied, every command
+    /// of an earlier start is applied or void.
+    Greeted,
+    /// The queue entries that are still to be given up.
+    Known(Vec<(ZoneId, TicketId)>),
+}
+
+impl Node {
+    /// Sends the first command of this start, once there is a leader.
+    fn greet(&mut self) {
+        if self.boot <= Boot::FIRST {
+            return; // there was no earlier start
+        }
+        // A server without locks has no callers, and would get no answer.
+        let has_locks = self.machine.form() == Form::Full;
+        let can =
+            has_locks && self.replica.leader().is_some() && self.machine.level() >= Level::IN_TIME;
+        if can && matches!(self.earlier, Earlier::New) {
+            self.earlier = Earlier::Greeted;
+            self.leave((ZoneId::default(), TicketId::default()), 0, false);
+        }
+    }
+
+    /// A command of this server was applied.
+    pub(in crate::node) fn hear_own(&mut self, command_id: CommandId) {
+        let is_mine = (command_id.node, command_id.boot) == (self.config.me(), self.boot);
+        if is_mine && matches!(self.earlier, Earlier::Greeted) {
+            let known = self.machine.callers_at(command_id.node).into_iter();
+            let earlier = known.filter(|(_, _, last)| last.boot < command_id.boot);
+            self.earlier =
+                Earlier::Known(earlier.map(|(zone, ticket, _)| (zone, ticket)).collect());
+        }
+    }
+
+    /// Gives up queue entries of an earlier start's callers, a few at a time.
+    pub(in crate::node) fn leave_earlier(&mut self) {
+        self.greet();
+        while self.pending.commands() < OPEN_MAX
+            && let Earlier::Known(places) = &mut self.earlier
+            && let Some((zone, ticket)) = places.pop()
+        {
+            self.leave((zone, ticket), 0, false);
+        }
+    }
+
+    /// Gives up claims that have no caller, after a snapshot replaced entries that this server
+    /// never read. Their callers disconnected, or were told that the outcome is unknown.
+    pub(in crate::node) fn leave_skipped(&mut self) {
+        for (zone, ticket, command_id) in self.machine.callers_at(self.config.me()) {
+            if command_id.boot == self.boot && self.pending.zone_of_waiter(ticket).is_none() {
+                self.report_abandoned(AbandonedTicket {
+                    zone,
+                    ticket,
+                    last: command_id.seq,
+                    client: Client::None,
+                });
+            }
+        }
+    }
+
+    /// Tells the log that the callers of a ticket have left this server, up to the request `last`.
+    pub(in crate::node) fn leave(
+        &mut self,
+        (zone, ticket): (ZoneId, TicketId),
+        last: u64,
+        returns: bool,
+    ) {
+        let left = Operation::CallerLeft {
+            ticket,
+            last,
+            returns,
+        };
+        self.order(zone, left);
+    }
+}

@@ -1,0 +1,106 @@
+//! Decides which query is next. Zones take turns, and so do the callers within a zone. The queries
+//! of one caller and zone keep the order in which they became ready.
+
+use crate::base::ids::{Tag, ZoneId};
+use crate::config::Principal;
+use alloc::collections::{BTreeMap, BTreeSet};
+use core::iter::successors;
+use core::ops::Bound::{self, Excluded, Included, Unbounded};
+
+/// A connection, and what its client proved. All HTTP clients have the same connection. The default
+/// is the least value.
+type Caller = (u64, Principal);
+
+/// Where a query waits. The default is the least value.
+#[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
+pub(super) struct Place {
+    pub(super) caller: Caller,
+    pub(super) zone: ZoneId,
+    /// Counts the queries as they become ready. The number of the request would not do: all searches
+    /// of a watcher have the same one, and would overtake each later request.
+    pub(super) arrival: u64,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Turns {
+    queued: BTreeMap<Place, Tag>,
+    /// The zones and callers that have queries, and room for their answers.
+    ready: BTreeSet<(ZoneId, Caller)>,
+    /// The zone that had the last turn.
+    last_zone: ZoneId,
+    /// For each zone, the first caller from here on has the turn.
+    current: BTreeMap<ZoneId, Bound<Caller>>,
+}
+
+impl Turns {
+    pub(super) fn has_ready(&self) -> bool {
+        !self.ready.is_empty()
+    }
+
+    pub(super) fn insert(&mut self, place: Place, tag: Tag, is_congested: bool) {
+        self.queued.insert(place, tag);
+        if !is_congested {
+            self.ready.insert((place.zone, place.caller));
+        }
+    }
+
+    pub(super) fn remove(&mut self, place: Place) {
+        self.queued.remove(&place);
+        if self.first_of(place.zone, place.caller).is_none() {
+            self.ready.remove(&(place.zone, place.caller));
+        }
+    }
+
+    fn first_of(&self, zone: ZoneId, caller: Caller) -> Option<Tag> {
+        let place = |arrival| Place {
+            caller,
+            zone,
+            arrival,
+        };
+        let (_, tag) = self.queued.range(place(0)..=place(u64::MAX)).next()?;
+        Some(*tag)
+    }
+
+    /// The query of the next zone. Its caller keeps the zone's turn until [`Self::pass`].
+    pub(super) fn advance(&mut self) -> Option<Tag> {
+        let next_zone = ZoneId::new(self.last_zone.get().wrapping_add(1));
+        let later = (next_zone, Caller::default())..;
+        let &(zone, first) = self.ready.range(later).next().or(self.ready.first())?;
+        let current = self.current.entry(zone).or_insert(Included(first));
+        let from = current.map(|caller| (zone, caller));
+        let next = self.ready.range((from, Unbounded)).next();
+        let next = next.filter(|(of, _)| *of == zone);
+        let caller = next.map_or(first, |(_, caller)| *caller);
+        (self.last_zone, *current) = (zone, Included(caller));
+        self.first_of(zone, caller)
+    }
+
+    /// Gives the turn of the last zone to its next caller.
+    pub(super) fn pass(&mut self) {
+        if let Some(current) = self.current.get_mut(&self.last_zone)
+            && let Included(caller) = *current
+        {
+            *current = Excluded(caller);
+        }
+    }
+
+    pub(super) fn set_congested(&mut self, conn: u64, is_congested: bool) {
+        let first_from = |from: Bound<Place>| {
+            let (place, _) = self.queued.range((from, Unbounded)).next()?;
+            (place.caller.0 == conn).then_some(*place)
+        };
+        let first = first_from(Included(Place {
+            caller: (conn, Principal::default()),
+            ..Place::default()
+        }));
+        let arrival = u64::MAX;
+        let next = |place: &Place| first_from(Excluded(Place { arrival, ..*place }));
+        for Place { caller, zone, .. } in successors(first, next) {
+            if is_congested {
+                self.ready.remove(&(zone, caller));
+            } else {
+                self.ready.insert((zone, caller));
+            }
+        }
+    }
+}

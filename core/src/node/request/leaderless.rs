@@ -1,0 +1,74 @@
+//! Detects that this server has been of no use to its clients for longer than an election takes: it
+//! reaches no leader, or its disk takes none of the leader's entries. It then ends all open requests
+//! and refuses new ones, so that the clients go to another server.
+
+use crate::base::limits::{DISMISSALS_MAX, LEADER_PATIENCE};
+use crate::base::time::HostTime;
+use crate::node::Node;
+use crate::node::output::{Failure, Reply};
+
+/// Whether a leader serves this server.
+#[derive(Debug, Default)]
+pub(in crate::node) struct Led {
+    /// Since when none has.
+    lost_at: Option<HostTime>,
+    /// Whether one has since this server's start.
+    once: bool,
+}
+
+impl Node {
+    /// Records since when no leader serves this server, and ends open requests if that is long ago.
+    pub(in crate::node) fn tick_leader(&mut self) {
+        if self.replica.is_served() {
+            (self.led.lost_at, self.led.once) = (None, true);
+        } else {
+            self.led.lost_at = self.led.lost_at.or(Some(self.now));
+        }
+        if self.lacks_leader() {
+            self.dismiss_callers();
+        }
+    }
+
+    /// At once, while callers are left to be dismissed.
+    pub(in crate::node) fn dismissal_wake_at(&self) -> Option<HostTime> {
+        let has_callers = self.pending.waiters() > 0 || self.watches.len() > 0;
+        (has_callers && self.lacks_leader()).then_some(self.now)
+    }
+
+    /// Ends all backups and commands that have a caller, and some of the waits and watches. Queries end
+    /// in [`Self::tick_reads`].
+    fn dismiss_callers(&mut self) {
+        if self.pending.has_command_callers() {
+            self.expire_commands();
+        }
+        self.fail_backups(&Failure::NoQuorum);
+        for tag in self.pending.first_waiters(DISMISSALS_MAX) {
+            if let Some(abandoned) = self.pending.gone(tag, false) {
+                self.report_abandoned(abandoned);
+            }
+            self.fail(tag, Failure::CutOff);
+        }
+        for tag in self.watches.first(DISMISSALS_MAX) {
+            self.end_watch(tag, Reply::Failed(Failure::NoQuorum));
+        }
+    }
+
+    /// Whether this server knows a leader, or knew one a moment ago, before an election.
+    pub(in crate::node) fn was_led_lately(&self) -> bool {
+        self.replica.leader().is_some() || self.led.once && !self.lacks_leader()
+    }
+
+    /// Whether no leader has served this server for so long that requests have no chance.
+    pub(in crate::node) fn lacks_leader(&self) -> bool {
+        let is_over = |since| self.now.since(since) >= LEADER_PATIENCE;
+        self.led.lost_at.is_some_and(is_over) && !self.replica.is_served()
+    }
+
+    /// Refuses a request that needs a leader, if there has been none for a long time.
+    pub(in crate::node) fn check_leader(&self) -> Result<(), Failure> {
+        if self.lacks_leader() {
+            return Err(Failure::NoQuorum);
+        }
+        Ok(())
+    }
+}

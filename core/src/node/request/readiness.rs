@@ -1,0 +1,156 @@
+//! Decides whether this server may take clients. This depends on how many peers it hears, and on
+//! their configurations.
+//!
+//! A server that is behind, forked or alone could grant nothing without a quorum. It refuses early,
+//! so that its clients go to another server instead of waiting here.
+
+use crate::base::ids::{NodeId, Slot};
+use crate::base::limits::{CHECK_QUORUM, CONFIG_PATIENCE};
+use crate::base::time::HostTime;
+use crate::config::{ConfigRelation, ConfigVersion, Role, Shared};
+use crate::machine::Form;
+use crate::node::Node;
+use crate::node::input::Ask;
+use crate::node::output::NotReady;
+use alloc::collections::BTreeMap;
+
+/// The last report of one peer.
+#[derive(Clone, Copy, Debug)]
+struct PeerReport {
+    at: HostTime,
+    mark: ConfigVersion,
+    /// Since when the peer has reported a newer configuration than this server's.
+    ahead_since: Option<HostTime>,
+}
+
+/// The reports of all peers.
+#[derive(Debug, Default)]
+pub(in crate::node) struct PeerReports {
+    heard: BTreeMap<NodeId, PeerReport>,
+    pub(in crate::node) draining: bool,
+    /// The slot up to which entries were decided when this server started. Until it is applied
+    /// again, this server's configuration may be outdated.
+    begun_at: Slot,
+}
+
+impl PeerReports {
+    /// For a server that starts with entries decided up to `begun_at`.
+    pub(in crate::node) fn new(begun_at: Slot) -> Self {
+        Self {
+            begun_at,
+            ..Self::default()
+        }
+    }
+
+    pub(in crate::node) const fn begun_at(&self) -> Slot {
+        self.begun_at
+    }
+
+    /// Records the report in a member's ping.
+    pub(in crate::node) fn hear(
+        &mut self,
+        now: HostTime,
+        peer: NodeId,
+        mark: ConfigVersion,
+        shared: &Shared,
+    ) {
+        if shared.member(peer).is_none() {
+            return;
+        }
+        let is_ahead = shared.relation_of(mark) == ConfigRelation::Ahead;
+        let before = self.heard.get(&peer).and_then(|heard| heard.ahead_since);
+        let heard = PeerReport {
+            at: now,
+            mark,
+            ahead_since: is_ahead.then_some(before.unwrap_or(now)),
+        };
+        self.heard.insert(peer, heard);
+    }
+
+    /// The reports of the peers that this server hears.
+    fn recent(&self, now: HostTime) -> impl Iterator<Item = (&NodeId, &PeerReport)> {
+        let all = self.heard.iter();
+        all.filter(move |(_, heard)| now.since(heard.at) < CHECK_QUORUM)
+    }
+
+    /// Whether this server hears `peer`.
+    pub(in crate::node) fn hears(&self, now: HostTime, peer: NodeId) -> bool {
+        self.recent(now).any(|(node, _)| *node == peer)
+    }
+
+    /// Whether this server hears another one that takes clients, or would if it could.
+    fn others_serve(&self, now: HostTime, shared: &Shared) -> bool {
+        self.recent(now).any(|(node, _)| {
+            let member = shared.member(*node);
+            let serves = member.is_some_and(|member| member.role != Role::QuorumOnly);
+            serves && !shared.drains(*node)
+        })
+    }
+
+    /// Whether a peer that this server hears has a newer configuration.
+    pub(in crate::node) fn knows_newer(&self, now: HostTime, shared: &Shared) -> bool {
+        let mut recent = self.recent(now);
+        recent.any(|(_, heard)| shared.relation_of(heard.mark) == ConfigRelation::Ahead)
+    }
+
+    /// Why this server takes no clients. None if it does.
+    fn refusal(&self, now: HostTime, shared: &Shared, quorum: usize) -> Option<NotReady> {
+        if self.draining {
+            return Some(NotReady::Draining);
+        }
+        // This server counts as a member that agrees.
+        let (mut members, mut agree, mut mismatch) = (1, 1, None);
+        for (_, heard) in self.recent(now) {
+            members += 1;
+            match shared.relation_of(heard.mark) {
+                ConfigRelation::Same | ConfigRelation::Behind => agree += 1,
+                ConfigRelation::Forked => mismatch = Some(NotReady::Forked { other: heard.mark }),
+                ConfigRelation::Ahead => {
+                    let since = heard.ahead_since.unwrap_or(now);
+                    if now.since(since) >= CONFIG_PATIENCE {
+                        mismatch = mismatch.or(Some(NotReady::Behind { newer: heard.mark }));
+                    }
+                }
+            }
+        }
+        // A single peer with another configuration does not stop a quorum that agrees.
+        if agree < quorum && mismatch.is_some() {
+            return mismatch;
+        }
+        let wanted = usize::from(shared.policy().members_min);
+        (members < wanted).then_some(NotReady::Alone { members, wanted })
+    }
+}
+
+impl NotReady {
+    /// Whether this is a reason to refuse `ask`. Existing grants must not end because a server
+    /// hears too few members. Agreed time goes on, and the other servers may hear as few.
+    pub(in crate::node) const fn refuses(&self, ask: &Ask) -> bool {
+        match self {
+            Self::Alone { .. } => ask.is_new_work(),
+            // A holder can release a lock here, and need not do so at another server.
+            Self::Draining | Self::Drained { .. } => ask.is_clients() && ask.gives_back().is_none(),
+            Self::Behind { .. } | Self::Forked { .. } | Self::OnlyVotes => ask.is_clients(),
+        }
+    }
+}
+
+impl Node {
+    /// Why this server takes no clients. None if it does. Linearizable requests would be safe
+    /// anyway, but this refuses early, and refuses all requests.
+    pub fn not_ready(&self) -> Option<NotReady> {
+        if self.machine.form() == Form::Witness {
+            return Some(NotReady::OnlyVotes);
+        }
+        let (shared, quorum) = (self.machine.shared(), self.config.quorum());
+        let node = self.config.me();
+        // If no other server takes clients, this one serves although it is drained. Otherwise all
+        // grants would end.
+        let drains = shared.drains(node) && self.readiness.others_serve(self.now, shared);
+        let drained = drains.then_some(NotReady::Drained { node });
+        drained.or_else(|| self.readiness.refusal(self.now, shared, quorum))
+    }
+}
+
+#[cfg(test)]
+mod tests;

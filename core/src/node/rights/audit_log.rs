@@ -1,0 +1,82 @@
+//! Requests for the audit log: refusals, what clients with the token key do, changes of users, and
+//! backups.
+
+use super::{Forbidden, RequiredRight, need};
+use crate::base::ids::TraceId;
+use crate::config::{Principal, Unauthenticated, Verb};
+use crate::node::input::{Admin, Ask, Query, Request};
+use crate::node::output::OperatorEvent;
+use crate::protocol::key::Key;
+use alloc::boxed::Box;
+use alloc::string::String;
+use core::net::IpAddr;
+
+/// A request that the host writes to the audit log.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Audited {
+    /// The address of the client.
+    pub from: Option<IpAddr>,
+    /// The ID of the request in the logs.
+    pub trace: TraceId,
+    /// Why it is logged.
+    pub finding: Finding,
+}
+
+/// Why a request is written to the audit log.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub enum Finding {
+    /// No rule allows it.
+    Refused(Forbidden),
+    /// No rule allows it, but it was done, because rights only warn.
+    Waived(Forbidden),
+    /// The API key is unknown, or has ended.
+    Unknown(Unauthenticated),
+    /// It was allowed, and is logged because the client has the token key, or because it changes
+    /// rights or makes a backup.
+    Allowed {
+        /// The name of the user.
+        user: String,
+        /// The right that the user needs for it.
+        verb: Verb,
+        /// The first lock that the request names.
+        lock: Option<Key>,
+        /// The name of the zone.
+        zone: String,
+    },
+}
+
+pub(super) fn note(request: &Request, finding: Finding) -> OperatorEvent {
+    OperatorEvent::Audited(Box::new(Audited {
+        from: request.from,
+        trace: request.trace,
+        finding,
+    }))
+}
+
+/// Why an allowed request is logged, if it is: the client has the token key and does more than
+/// read, or the request changes users or makes a backup. Reads change nothing and a release needs only its token, so
+/// for those the line that the transport logs for each connection is enough.
+pub(super) fn allowed(request: &Request, user: &str, zone: &str) -> Option<Finding> {
+    let is_of_users = matches!(&request.ask, Ask::Admin(Admin::Configure(change)) if change.change.is_of_rights());
+    let is_backup = matches!(request.ask, Ask::Read(Query::Snapshot));
+    // A holder repeats these all the time.
+    let is_everyday = matches!(
+        request.ask,
+        Ask::Renew { .. } | Ask::KeepAlive { .. } | Ask::Explain { .. }
+    );
+    if is_everyday || request.principal != Principal::Root && !is_of_users && !is_backup {
+        return None;
+    }
+    let (verb, lock) = match need(&request.ask) {
+        RequiredRight::Identity => return None,
+        RequiredRight::Locks { verb, named, .. } => (verb, named.first().map(|key| (*key).clone())),
+        RequiredRight::Everything(verb) => (verb, None),
+        RequiredRight::Secret => (Verb::Admin, None),
+    };
+    (verb != Verb::Read).then(|| Finding::Allowed {
+        user: user.into(),
+        verb,
+        lock,
+        zone: zone.into(),
+    })
+}

@@ -1,0 +1,125 @@
+//! Limits how many changes a user and a zone start per second at this server.
+
+use super::{Node, RequiredRight, need};
+use crate::base::ids::ZoneId;
+use crate::config::{Enforcement, UserQuota, Verb, command};
+use crate::node::input::Ask;
+use crate::node::output::Failure;
+use crate::protocol::command::Client;
+use crate::protocol::schema::schema;
+use alloc::boxed::Box;
+use alloc::string::String;
+use alloc::vec::Vec;
+use bytes::Bytes;
+use core::num::NonZeroU32;
+
+/// A user that already started as many changes in this second as allowed.
+#[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
+#[error(
+    "user {user} may start {rate} changes a second in zone {zone}; an admin can allow more: {} --rate N",
+    command(user, "lock LOCKS", zone)
+)]
+pub struct UserTooFast {
+    /// The user.
+    pub user: String,
+    /// The name of the zone.
+    pub zone: String,
+    /// The most changes that the user may start in a second.
+    pub rate: u32,
+}
+
+impl Ask {
+    /// Whether it counts for the rates of its user and its zone. Requests that keep a lock or
+    /// give it back do not.
+    pub(in crate::node) const fn is_counted(&self) -> bool {
+        schema!(counted [match self] {
+            Self::Acquire(_) | Self::Convert(_) | Self::Write { .. } => true,
+            Self::Admin(_) | Self::Resume { .. } | Self::Force(_) | Self::Kill(_) | Self::Read(_)
+            | Self::Explain { .. } | Self::Watch(_) | Self::Stale(_) | Self::Servers | Self::Me
+            | Self::Elsewhere { .. } | Self::ReportFailure { .. } => false,
+        })
+    }
+}
+
+/// A limit of changes per second, and the user to whom it applies. The name is empty for the limit
+/// of a zone.
+pub(in crate::node) type Rate = (Bytes, NonZeroU32);
+
+impl Node {
+    /// The limits per second for which a request counts. A retry counts for none.
+    pub(in crate::node) fn rates_for(
+        &mut self,
+        user: &Bytes,
+        (zone, client): (ZoneId, Client),
+        ask: &Ask,
+    ) -> Vec<Rate> {
+        if !ask.is_counted() {
+            return Vec::new();
+        }
+        let begins = matches!(ask, Ask::Acquire(_) | Ask::OpenSession { .. });
+        let of_zone = self.machine.shared().rate(zone).filter(|_| begins);
+        let of_user = self.rate_of_user(user, zone, ask);
+        let of_user = of_user.map(|rate| (user.clone(), rate));
+        let rates = of_user
+            .into_iter()
+            .chain(of_zone.map(|rate| (Bytes::new(), rate)));
+        let rates: Vec<Rate> = rates.collect();
+        let mut is_retry =
+            || self.machine.has_request(zone, client) || self.pending.has_request(zone, client);
+        if rates.is_empty() || is_retry() {
+            return Vec::new();
+        }
+        rates
+    }
+
+    /// Counts a request that is about to be proposed, unless it exceeds one of its limits.
+    pub(in crate::node) fn count_request(
+        &mut self,
+        zone: ZoneId,
+        rates: Vec<Rate>,
+    ) -> Result<(), Failure> {
+        let of = |user: &Bytes| (zone, user.clone());
+        let mut all = rates.iter();
+        if let Some((user, rate)) =
+            all.find(|(user, rate)| !self.rates.has_room(of(user), *rate, self.now))
+        {
+            return Err(self.too_fast(user, zone, *rate));
+        }
+        for (user, rate) in rates {
+            self.rates.count((zone, user), rate, self.now);
+        }
+        Ok(())
+    }
+
+    fn rate_of_user(&self, user: &Bytes, zone: ZoneId, ask: &Ask) -> Option<NonZeroU32> {
+        let rights = self.machine.shared().rights();
+        if user.is_empty() || rights.enforcement() != Enforcement::On {
+            return None;
+        }
+        let RequiredRight::Locks {
+            verb: Verb::Lock,
+            named,
+            ..
+        } = need(ask)
+        else {
+            return None;
+        };
+        let limits = rights.limits(&String::from_utf8_lossy(user), zone);
+        if named.is_empty() {
+            return limits.of(None).rate;
+        }
+        let quotas = named.iter().map(|key| limits.of(Some(key.as_bytes())));
+        quotas.fold(UserQuota::NONE, UserQuota::and).rate
+    }
+
+    fn too_fast(&self, user: &Bytes, zone: ZoneId, rate: NonZeroU32) -> Failure {
+        if user.is_empty() {
+            return Failure::TooFast;
+        }
+        Failure::UserTooFast(Box::new(UserTooFast {
+            user: String::from_utf8_lossy(user).into(),
+            zone: self.name_of(zone),
+            rate: rate.get(),
+        }))
+    }
+}

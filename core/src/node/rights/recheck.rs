@@ -1,0 +1,135 @@
+//! Checks again whether callers may have their locks, when rights have changed since the first check.
+
+use super::DeniedTarget;
+use crate::base::ids::ZoneId;
+use crate::base::limits::DISMISSALS_MAX;
+use crate::config::{Identity, Reach, Unauthenticated, Verb};
+use crate::machine::Found;
+use crate::node::output::Failure;
+use crate::protocol::answer::{Answer, Event, Refusal};
+
+use crate::base::time::{ClusterTime, HostTime};
+use crate::node::{Node, Proofs, Secrets};
+use alloc::collections::BTreeMap;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+impl Node {
+    /// Sets the IDs of the cluster's certificate authorities, in hex digits. API keys that name
+    /// another one are refused, so they end with the token key of their authority.
+    #[must_use]
+    pub fn knowing(mut self, authorities: Vec<String>) -> Self {
+        self.authorities = authorities;
+        self
+    }
+
+    /// Uses other token keys. Callers whose API keys have ended with one wait no more.
+    pub(in crate::node) fn rotated(&mut self, secrets: &Secrets, authorities: Vec<String>) {
+        self.proofs = Proofs::new(secrets);
+        self.authorities = authorities;
+        self.reauthorize_waiters();
+    }
+
+    /// Refuses the callers that wait with an API key which has expired. No entry marks that moment.
+    pub(in crate::node) fn dismiss_expired_keys(&mut self) {
+        if self.next_key_expiry <= self.agreed_time() {
+            self.reauthorize_waiters();
+        }
+    }
+
+    /// After a change of rights, refuses callers that may no longer have the locks for which they
+    /// wait, or see those that they watch. Their claims are handled as if the callers had
+    /// disconnected.
+    pub(in crate::node) fn reauthorize_waiters(&mut self) {
+        let rights = self.machine.shared().rights();
+        let next = rights.next_key_expiry(self.agreed_time());
+        self.next_key_expiry = next.unwrap_or(ClusterTime::MAX);
+        self.check_all_watchers();
+        self.pending.mark_unchecked();
+        self.continue_reauthorizing();
+    }
+
+    /// Whether some waiting callers were not checked since rights changed. None of them gets a grant
+    /// without a check ([`Self::why_barred`]).
+    pub(in crate::node) const fn is_reauthorizing(&self) -> bool {
+        self.pending.has_unchecked()
+    }
+
+    /// At once, while callers or the locks of a session are left to be checked.
+    pub(in crate::node) fn rights_wake_at(&self) -> Option<HostTime> {
+        (self.is_reauthorizing() || self.checked_sessions.has_requests()).then_some(self.now)
+    }
+
+    /// Checks some of the waiting callers.
+    pub(in crate::node) fn continue_reauthorizing(&mut self) {
+        let unchecked = self.pending.take_unchecked(DISMISSALS_MAX);
+        let mut reaches = BTreeMap::new();
+        let mut barred = Vec::new();
+        for (tag, ticket) in unchecked {
+            let Some(by) = self.pending.caller(ticket, tag) else {
+                continue;
+            };
+            let reach = reaches.entry(by);
+            let reach = reach.or_insert_with(|| self.reach_of(by, Verb::Lock));
+            // A conversion replaces the token of a holder, which needs the new one to release the lock.
+            if matches!(reach, Err(Unauthenticated::Expired { .. }))
+                && self.pending.converts(ticket)
+            {
+                continue;
+            }
+            let why = self.bars(by, Found::Ticket(ticket), reach);
+            // A refusal says that nothing was changed, so a claim that may still be granted gets none.
+            // A confirm of this server may be on its way to the log.
+            let goes_on = || {
+                self.machine.ticket(by.1, ticket).is_some_and(|view| {
+                    view.offered || view.passed_over || self.pending.outlives_caller(ticket, tag)
+                })
+            };
+            barred.extend(why.map(|why| (tag, if goes_on() { Failure::Unknown } else { why })));
+        }
+        for (tag, why) in barred {
+            self.gone(tag, false);
+            self.fail(tag, why);
+        }
+    }
+
+    /// Tells the callers of claims whose waits ended before their rights were checked to ask again.
+    /// The log answers with a timeout also if it was the right that ended.
+    pub(in crate::node) fn doubt_timeouts(&mut self, events: &[Event]) {
+        for event in events {
+            if let Event::Ended {
+                ticket,
+                answer: Answer::Refused(Refusal::WaitTimeout { .. }),
+            } = event
+            {
+                let waiters = self.pending.ended(*ticket);
+                self.say_unknown(waiters.tags.into_keys());
+            }
+        }
+    }
+
+    /// Why a client may no longer take the locks for which it waited. None if it may.
+    pub(in crate::node) fn why_barred(
+        &self,
+        by: (&Identity, ZoneId),
+        found: Found,
+    ) -> Option<Failure> {
+        self.bars(by, found, &self.reach_of(by, Verb::Lock))
+    }
+
+    fn bars(
+        &self,
+        (identity, zone): (&Identity, ZoneId),
+        found: Found,
+        reach: &Result<Reach<'_>, Unauthenticated>,
+    ) -> Option<Failure> {
+        let reach = match reach {
+            Ok(reach) if reach.has_all() => return None,
+            Ok(reach) => reach,
+            Err(why) => return Some(Failure::Unauthenticated(*why)),
+        };
+        let is_meant = |lock: &[u8]| reach.has(lock);
+        let lock = self.machine.lock_besides(zone, found, is_meant)?;
+        Some(self.forbidden((identity, zone), Verb::Lock, DeniedTarget::Lock(lock)))
+    }
+}

@@ -1,0 +1,242 @@
+//! Checks the rights for the locks of large sessions, some in each round, and remembers the result.
+//!
+//! A keep-alive or a kill needs a right for all locks of its session. If many of them are unchecked, the
+//! request waits here, and is then handled like a new one.
+
+use super::decided_as;
+use crate::base::ids::{Fence, SessionId, Tag, ZoneId};
+use crate::base::level::Level;
+use crate::config::{Reach, User, Verb};
+use crate::machine::{Found, Machine};
+use crate::node::Node;
+use crate::node::input::{Ask, Request};
+use crate::node::output::Failure;
+use crate::node::request::Stop;
+use crate::protocol::command::{Command, Operation};
+use crate::protocol::key::Key;
+use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
+use core::mem::take;
+use core::ops::Bound::{Excluded, Unbounded};
+use core::task::Poll;
+
+/// The keys that are checked when a request arrives. The result for fewer is not remembered.
+const KEYS_AT_ONCE: usize = 64;
+/// The keys that a round checks for all requests that wait.
+const KEYS_A_ROUND: usize = 4 << 10;
+/// Each of these takes about as long as one key.
+const PATTERNS_A_KEY: usize = 16;
+/// The turn of a request that waits takes about as long as this many keys.
+const KEYS_A_TURN: usize = 16;
+/// The checks that are remembered at least.
+const CHECKS_KEPT: usize = 8 << 10;
+
+type SessionKey = (ZoneId, SessionId);
+/// A session, and the fingerprint of the reach that its locks must be in. So a change of other rights
+/// keeps the check valid.
+type CheckKey = (SessionKey, u64);
+
+/// How far the grants of a session are known to be within a reach.
+#[derive(Clone, Copy, Debug, Default)]
+struct Check {
+    /// All grants up to this fence are.
+    upto: Fence,
+    walk: Option<Walk>,
+    /// The check is valid while this equals [`Machine::late_joins`].
+    late_joins: u64,
+}
+
+/// The grants above `next` and up to `top` are within the reach, too.
+#[derive(Clone, Copy, Debug)]
+struct Walk {
+    top: Fence,
+    next: Fence,
+}
+
+impl Check {
+    /// Checks further grants, the newest first. Stops at a lock outside of `reach`, and returns it.
+    fn resume(
+        &mut self,
+        (machine, session): (&Machine, SessionKey),
+        reach: &Reach<'_>,
+        budget: &mut usize,
+    ) -> Poll<Option<Key>> {
+        loop {
+            let (walk, upto) = (self.walk.take(), self.upto);
+            let grants = machine.keys_held_down_from(session, walk.map(|walk| walk.next));
+            let mut grants = grants.take_while(|(fence, _)| *fence > upto).peekable();
+            let Some(&(first, _)) = grants.peek() else {
+                return Poll::Ready(None);
+            };
+            // If the next grant has ended, the walk begins anew.
+            let walk = walk.filter(|walk| walk.next == first);
+            let top = walk.map_or(first, |walk| walk.top);
+            for (next, keys) in grants {
+                self.walk = Some(Walk { top, next });
+                if *budget == 0 {
+                    return Poll::Pending;
+                }
+                for key in keys {
+                    *budget = budget.saturating_sub(1 + reach.patterns() / PATTERNS_A_KEY);
+                    if !reach.has(key) {
+                        return Poll::Ready(Some(Key::copied(key)));
+                    }
+                }
+            }
+            (self.upto, self.walk) = (top, None);
+        }
+    }
+}
+
+#[derive(Debug, Default)]
+pub(in crate::node) struct CheckedSessions {
+    recent: BTreeMap<CheckKey, Check>,
+    /// What `recent` had when it was last full.
+    older: BTreeMap<CheckKey, Check>,
+    waiting: BTreeMap<Tag, Box<Request>>,
+    /// The request that had the last turn.
+    last: Option<Tag>,
+}
+
+impl CheckedSessions {
+    fn get(&self, machine: &Machine, key: CheckKey) -> Option<Check> {
+        let check = self.recent.get(&key).or_else(|| self.older.get(&key))?;
+        (check.late_joins == machine.late_joins(key.0)).then_some(*check)
+    }
+
+    fn insert(&mut self, key: CheckKey, check: Check) {
+        self.recent.insert(key, check);
+        if self.recent.len() >= CHECKS_KEPT {
+            self.older = take(&mut self.recent);
+        }
+    }
+
+    /// Forgets all checks, because a snapshot has replaced the state.
+    pub(in crate::node) fn forget(&mut self) {
+        self.recent.clear();
+        self.older.clear();
+    }
+
+    pub(in crate::node) fn gone(&mut self, tag: Tag) {
+        self.waiting.remove(&tag);
+    }
+
+    pub(super) fn has_requests(&self) -> bool {
+        !self.waiting.is_empty()
+    }
+
+    /// Removes the request whose turn it is.
+    fn pop(&mut self) -> Option<(Tag, Box<Request>)> {
+        let from = self.last.map_or(Unbounded, Excluded);
+        let later = self.waiting.range((from, Unbounded));
+        let (&tag, _) = later.chain(&self.waiting).next()?;
+        self.last = Some(tag);
+        self.waiting.remove_entry(&tag)
+    }
+}
+
+/// The session for whose locks a request needs a right, and the verb of that.
+fn session_of(ask: &Ask) -> Option<(SessionId, Verb)> {
+    if let Ask::KeepAlive { session } = ask {
+        Some((*session, Verb::Lock))
+    } else if let Ask::Kill(kill) = ask {
+        Some((kill.session, Verb::Force))
+    } else {
+        None
+    }
+}
+
+impl Node {
+    /// Stops a request if many locks of its session are unchecked.
+    pub(super) fn check_session(&mut self, request: &Request) -> Result<(), Stop> {
+        let mut budget = KEYS_AT_ONCE;
+        if self.resume_check(request, &mut budget).is_pending() {
+            return Err(Stop::Unchecked(Box::new(request.clone())));
+        }
+        Ok(())
+    }
+
+    /// Lets such a request wait.
+    pub(in crate::node) fn await_check(&mut self, tag: Tag, mut request: Box<Request>) {
+        if self.checked_sessions.waiting.len() >= self.limits.queues.reads {
+            return self.fail(tag, Failure::Busy);
+        }
+        request.timing.arrived = Some(self.arrival(&request));
+        self.checked_sessions.waiting.insert(tag, request);
+    }
+
+    /// Gives turns to the requests that wait, within the budget of a round.
+    pub(in crate::node) fn continue_session_checks(&mut self) {
+        let mut budget = KEYS_A_ROUND;
+        while budget > 0
+            && let Some((tag, request)) = self.checked_sessions.pop()
+        {
+            if let Err(why) = self.check_arrival(&request) {
+                self.fail(tag, why);
+            } else if self.resume_check(&request, &mut budget).is_ready() {
+                self.request(tag, request);
+            } else {
+                self.checked_sessions.waiting.insert(tag, request);
+            }
+            budget = budget.saturating_sub(KEYS_A_TURN);
+        }
+    }
+
+    fn resume_check(&mut self, request: &Request, budget: &mut usize) -> Poll<()> {
+        let Some((id, verb)) = session_of(request.ask.inner()) else {
+            return Poll::Ready(());
+        };
+        let Ok(User::Named(name)) = self.user(request.principal) else {
+            return Poll::Ready(());
+        };
+        let (machine, session) = (&self.machine, (request.zone, id));
+        let name = request.identity().name(name);
+        let user = decided_as(&name, &request.ask);
+        let reach = machine.shared().rights().reach(user, verb, Some(session.0));
+        if reach.has_all() {
+            return Poll::Ready(());
+        }
+        let key = (session, reach.fingerprint());
+        let known = self.checked_sessions.get(machine, key);
+        let (mut check, before) = (known.unwrap_or_default(), *budget);
+        let result = check.resume((machine, session), &reach, budget);
+        if known.is_some() || before - *budget >= KEYS_AT_ONCE {
+            check.late_joins = machine.late_joins(session);
+            self.checked_sessions.insert(key, check);
+        }
+        result.map(drop)
+    }
+
+    fn known_check(&self, session: SessionKey, reach: &Reach<'_>) -> Option<Check> {
+        let key = (session, reach.fingerprint());
+        self.checked_sessions.get(&self.machine, key)
+    }
+
+    /// For the kill of a large session, the fence up to which the log need not check its grants again.
+    pub(in crate::node) fn checked_fence(&self, command: &Command) -> Option<Fence> {
+        let Operation::Kill(kill) = &command.operation else {
+            return None;
+        };
+        let user = core::str::from_utf8(&command.principal).ok()?;
+        let rights = self.machine.shared().rights();
+        let reach = rights.reach(user, Verb::Force, Some(command.zone));
+        let check = self.known_check((command.zone, kill.session), &reach)?;
+        (self.machine.level() >= Level::SENDER_TIME).then_some(check.upto)
+    }
+
+    /// A lock of `found` that is outside of `reach`, if there is one. For a session,
+    /// [`Self::check_session`] has left little to do.
+    pub(super) fn lock_beyond(&self, reach: &Reach<'_>, zone: ZoneId, found: Found) -> Option<Key> {
+        let (Found::HeldBy(id) | Found::Session(id)) = found else {
+            return self.machine.lock_besides(zone, found, |key| reach.has(key));
+        };
+        let (session, mut budget) = ((zone, id), usize::MAX);
+        let mut check = self.known_check(session, reach).unwrap_or_default();
+        if let Poll::Ready(Some(key)) = check.resume((&self.machine, session), reach, &mut budget) {
+            return Some(key);
+        }
+        let wanted = self.machine.keys_wanted_in(session);
+        let mut wanted = wanted.take_while(|_| found == Found::Session(id));
+        wanted.find(|key| !reach.has(key)).map(Key::copied)
+    }
+}

@@ -1,0 +1,8 @@
+//! What a node does with its disk: snapshots, backups, reads of the log, free space, and outputs
+//! that wait for a sync.
+
+pub(super) mod backups;
+pub(super) mod disk_reads;
+pub(super) mod disk_space;
+pub(super) mod outbox;
+pub mod snapshots;

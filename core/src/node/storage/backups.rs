@@ -1,0 +1,67 @@
+//! Makes a snapshot on an operator's request, for a backup.
+//!
+//! The request is a linearizable read. So the snapshot has everything that any server answered
+//! before it. The host sends the snapshot's file.
+
+use crate::base::ids::{Slot, SnapshotId, Tag};
+use crate::base::limits::BACKUPS_MAX;
+use crate::machine::Form;
+use crate::node::Node;
+use crate::node::output::{Failure, Reply};
+use alloc::vec::Vec;
+
+/// The requests that wait for a snapshot, each with the slot that the snapshot must reach.
+#[derive(Debug, Default)]
+pub(in crate::node) struct Backups(Vec<(Tag, Slot)>);
+
+impl Backups {
+    /// Whether no request waits.
+    pub(in crate::node) const fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Forgets the request of a caller that disconnected.
+    pub(in crate::node) fn gone(&mut self, tag: Tag) {
+        self.0.retain(|(waiting, _)| *waiting != tag);
+    }
+}
+
+impl Node {
+    /// Lets a request wait for the next snapshot. Returns false if [`Self::backup`] has its answer.
+    pub(in crate::node) fn await_snapshot(&mut self, tag: Tag) -> bool {
+        let waits = self.current_snapshot().is_none()
+            && self.machine.form() == Form::Full
+            && self.backups.0.len() < BACKUPS_MAX;
+        if waits {
+            self.backups.0.push((tag, self.machine.applied()));
+        }
+        waits
+    }
+
+    /// The answer to a request that does not wait.
+    pub(in crate::node) fn backup(&self) -> Reply {
+        let current = self.current_snapshot();
+        current.map_or(Reply::Failed(Failure::Busy), |id| Reply::Snapshot { id })
+    }
+
+    /// The newest snapshot, if no entry was applied after it.
+    fn current_snapshot(&self) -> Option<SnapshotId> {
+        let newest = self.snapshots.newest();
+        newest.filter(|id| id.slot >= self.machine.applied())
+    }
+
+    /// Answers the requests for which the durable snapshot `id` is new enough.
+    pub(in crate::node) fn answer_backups(&mut self, id: SnapshotId) {
+        let served = self.backups.0.extract_if(.., |(_, slot)| *slot <= id.slot);
+        for (tag, _) in served.collect::<Vec<_>>() {
+            self.reply(tag, Reply::Snapshot { id });
+        }
+    }
+
+    /// Ends all requests without a snapshot.
+    pub(in crate::node) fn fail_backups(&mut self, why: &Failure) {
+        for (tag, _) in core::mem::take(&mut self.backups.0) {
+            self.fail(tag, why.clone());
+        }
+    }
+}

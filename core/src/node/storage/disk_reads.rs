@@ -1,0 +1,298 @@
+//! Reads the disk for this server itself and for peers that catch up.
+//!
+//! At most one read of the log and one of a snapshot are in progress at a time. Peers get a limited
+//! number of bytes per second, so that catching up does not slow down live traffic.
+
+use crate::base::ids::{NodeId, RecordNo, Slot, SnapshotId};
+use crate::base::limits::{CATCHUP_BYTES_MAX, CATCHUP_BYTES_PER_SECOND, SNAPSHOT_WINDOW};
+use crate::base::time::HostTime;
+use crate::entry::Entry;
+use crate::node::Node;
+use crate::node::output::{Halt, Output};
+use alloc::collections::VecDeque;
+use alloc::vec::Vec;
+use bytes::Bytes;
+use core::time::Duration;
+
+/// The server for which a part of the log is read.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+enum ReadFor {
+    /// This server itself, which applies its own log after a restart.
+    Own,
+    /// A follower that catches up.
+    Peer(NodeId),
+}
+
+/// A request of a peer that catches up.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+enum PeerRequest {
+    /// Decided entries from this slot on.
+    Entries(Slot),
+    /// One chunk of a snapshot.
+    Chunk(SnapshotId, u32),
+}
+
+/// How fast peers that catch up are served, as a token bucket of bytes.
+#[derive(Clone, Copy, Debug)]
+pub struct Budget {
+    /// How many bytes the bucket gains per second.
+    pub bytes_per_second: u64,
+    /// The size of the bucket.
+    pub bytes_max: u64,
+}
+
+impl Default for Budget {
+    fn default() -> Self {
+        Self {
+            bytes_per_second: CATCHUP_BYTES_PER_SECOND,
+            bytes_max: CATCHUP_BYTES_MAX,
+        }
+    }
+}
+
+/// The part of the log on disk that holds only chosen values. The record of a slot that this server
+/// knows to be decided may still be on its way to the disk. Until then the log may hold another
+/// value for the slot, which was never chosen.
+#[derive(Debug, Default)]
+struct Settled {
+    /// Every slot up to here is decided, and the log holds the decided value.
+    upto: Slot,
+    /// Once this record is durable, `upto` advances to this slot.
+    next: Option<(RecordNo, Slot)>,
+}
+
+impl Settled {
+    fn advance(&mut self, decided: Slot, (last, durable): (RecordNo, RecordNo)) {
+        if let Some((record, slot)) = self.next
+            && record <= durable
+        {
+            self.upto = slot;
+            self.next = None;
+        }
+        if self.next.is_none() && decided > self.upto {
+            if last == durable {
+                self.upto = decided;
+            } else {
+                self.next = Some((last, decided));
+            }
+        }
+    }
+}
+
+#[derive(Debug, Default)]
+pub(in crate::node) struct DiskReads {
+    budget: Budget,
+    /// Bytes that were sent and that the bucket has not regained yet.
+    spent: u64,
+    spent_at: HostTime,
+    /// The read of the log that is in progress, and the first slot it reads.
+    reading: Option<(ReadFor, Slot)>,
+    /// The chunk that is being read, and the peer that asked for it.
+    chunk: Option<(NodeId, SnapshotId, u32)>,
+    own: Option<Slot>,
+    settled: Settled,
+    /// Requests of peers in the order of their arrival. Each peer has at most one for entries, and
+    /// a window of chunks.
+    requests: VecDeque<(NodeId, PeerRequest)>,
+}
+
+impl DiskReads {
+    pub(in crate::node) fn new(budget: Budget, decided: Slot, now: HostTime) -> Self {
+        Self {
+            budget,
+            spent_at: now,
+            settled: Settled {
+                upto: decided,
+                next: None,
+            },
+            ..Self::default()
+        }
+    }
+
+    pub(in crate::node) fn requests(&self) -> usize {
+        self.requests.len()
+    }
+
+    /// Queues a request for entries. It replaces an earlier one of the same peer.
+    pub(in crate::node) fn want_entries(&mut self, peer: NodeId, from: Slot) {
+        let is_older = |request: &(NodeId, PeerRequest)| {
+            request.0 == peer && matches!(request.1, PeerRequest::Entries(_))
+        };
+        self.requests.retain(|request| !is_older(request));
+        self.requests.push_back((peer, PeerRequest::Entries(from)));
+    }
+
+    /// Queues a request for a chunk. A peer that exceeds its window gets no answer, and asks again.
+    pub(in crate::node) fn want_chunk(&mut self, peer: NodeId, id: SnapshotId, index: u32) {
+        let request = (peer, PeerRequest::Chunk(id, index));
+        let chunks = self.requests.iter().filter(|known| known.0 == peer).count();
+        let window = usize::try_from(SNAPSHOT_WINDOW).unwrap_or(usize::MAX);
+        if chunks <= window && !self.requests.contains(&request) {
+            self.requests.push_back(request);
+        }
+    }
+
+    /// Refills the bucket for the time that has passed.
+    fn refill(&mut self, now: HostTime) {
+        let elapsed = now.since(self.spent_at).as_nanos();
+        let refill = elapsed.saturating_mul(u128::from(self.budget.bytes_per_second)) / NANOS;
+        let refill = u64::try_from(refill).unwrap_or(u64::MAX);
+        // A fraction of a byte is not lost: `spent_at` stays until it has grown to a whole one.
+        if refill > 0 {
+            self.spent = self.spent.saturating_sub(refill);
+            self.spent_at = now;
+        }
+    }
+
+    fn may_give(&mut self, now: HostTime) -> bool {
+        self.refill(now);
+        self.spent < self.budget.bytes_max
+    }
+
+    fn spend(&mut self, bytes: usize) {
+        let bytes = u64::try_from(bytes).unwrap_or(u64::MAX);
+        self.spent = self.spent.saturating_add(bytes);
+    }
+
+    /// The next request that can start now, because no read of the same kind is in progress.
+    fn next_request(&mut self) -> Option<(NodeId, PeerRequest)> {
+        let mut requests = self.requests.iter();
+        let at = requests.position(|(_, request)| self.is_free(request))?;
+        self.requests.remove(at)
+    }
+
+    const fn is_free(&self, request: &PeerRequest) -> bool {
+        match request {
+            PeerRequest::Entries(_) => self.reading.is_none(),
+            PeerRequest::Chunk(..) => self.chunk.is_none(),
+        }
+    }
+
+    /// When the bucket has bytes again, if a request waits for that.
+    pub(in crate::node) fn wake_at(&self) -> Option<HostTime> {
+        self.requests
+            .iter()
+            .find(|(_, request)| self.is_free(request))?;
+        let excess = self
+            .spent
+            .saturating_add(1)
+            .saturating_sub(self.budget.bytes_max);
+        let rate = u128::from(self.budget.bytes_per_second.max(1));
+        let wait = u128::from(excess).saturating_mul(NANOS).div_ceil(rate);
+        let wait = Duration::from_nanos(u64::try_from(wait).unwrap_or(u64::MAX));
+        Some(self.spent_at.plus(wait))
+    }
+}
+
+const NANOS: u128 = 1_000_000_000;
+
+impl Node {
+    /// Reads this server's own log from `from` on, before all requests of peers.
+    pub(in crate::node) fn load_own(&mut self, from: Slot) {
+        if !matches!(self.disk_reads.reading, Some((ReadFor::Own, _))) {
+            self.disk_reads.own = Some(from);
+        }
+    }
+
+    /// Starts the reads that may start now.
+    pub(in crate::node) fn start_disk_reads(&mut self) {
+        let (decided, records) = (self.replica.decided(), self.replica.records());
+        self.disk_reads.settled.advance(decided, records);
+        let settled = self.disk_reads.settled.upto;
+        if self.disk_reads.reading.is_none()
+            && let Some(from) = self.disk_reads.own.take_if(|from| *from <= settled)
+        {
+            self.read_log(ReadFor::Own, from);
+        }
+        while !self.disk_reads.requests.is_empty()
+            && self.disk_reads.may_give(self.now)
+            && let Some((peer, request)) = self.disk_reads.next_request()
+        {
+            match request {
+                PeerRequest::Entries(from) => self.give_entries(peer, from),
+                PeerRequest::Chunk(id, index) => {
+                    self.disk_reads.chunk = Some((peer, id, index));
+                    self.out.push(Output::LoadChunk { id, index });
+                }
+            }
+        }
+    }
+
+    fn read_log(&mut self, reader: ReadFor, from: Slot) {
+        self.disk_reads.reading = Some((reader, from));
+        self.replica.on_read_begun(self.now);
+        let upto = self.disk_reads.settled.upto;
+        self.out.push(Output::Load { from, upto });
+    }
+
+    /// Sends decided entries to a peer from memory, or reads them from the log, or offers a
+    /// snapshot instead.
+    fn give_entries(&mut self, peer: NodeId, from: Slot) {
+        let entries = self.replica.decided_from(from);
+        if !entries.is_empty() {
+            self.give(peer, from, entries);
+        } else if from <= self.snapshots.floor() {
+            self.replica.offer_snapshot(peer, from, &mut self.effects);
+        } else if from <= self.disk_reads.settled.upto {
+            self.read_log(ReadFor::Peer(peer), from);
+        }
+    }
+
+    fn give(&mut self, peer: NodeId, first: Slot, entries: Vec<Entry>) {
+        let bytes = entries.iter().map(|entry| entry.bytes().len()).sum();
+        self.disk_reads.spend(bytes);
+        self.replica
+            .give_decided(peer, first, entries, &mut self.effects);
+    }
+
+    pub(in crate::node) fn loaded(&mut self, first: Slot, entries: Vec<Entry>) {
+        let Some((reader, from)) = self.disk_reads.reading.take() else {
+            return;
+        };
+        assert!(first == from, "the log answers what it was asked");
+        self.replica.on_read_ended();
+        match reader {
+            ReadFor::Peer(peer) => {
+                // A snapshot may have been installed meanwhile. The log below it is not reliable
+                // any more.
+                if entries.is_empty() || first <= self.snapshots.floor() {
+                    self.replica.offer_snapshot(peer, first, &mut self.effects);
+                } else {
+                    self.give(peer, first, entries);
+                }
+            }
+            ReadFor::Own => self.keep_loaded(first, entries),
+        }
+    }
+
+    fn keep_loaded(&mut self, first: Slot, entries: Vec<Entry>) {
+        if first <= self.machine.applied() {
+            return; // a snapshot was installed meanwhile
+        }
+        if entries.is_empty() {
+            return self.halt(Halt::Unreadable { slot: first });
+        }
+        self.applying.on_loaded(first, entries);
+    }
+
+    pub(in crate::node) fn chunk_loaded(
+        &mut self,
+        id: SnapshotId,
+        index: u32,
+        bytes: Option<Bytes>,
+    ) {
+        let Some((peer, asked, number)) = self.disk_reads.chunk.take() else {
+            return;
+        };
+        assert!(
+            (asked, number) == (id, index),
+            "the disk answers what it was asked"
+        );
+        self.disk_reads.spend(bytes.as_ref().map_or(0, Bytes::len));
+        if bytes.is_none() {
+            self.snapshot_lost(id);
+        }
+        self.replica
+            .give_chunk(peer, (id, index), bytes, &mut self.effects);
+    }
+}

@@ -1,0 +1,57 @@
+//! Refuses requests when a disk is nearly full, before anything is appended for them.
+//!
+//! A server with a full disk keeps running: it is a voter that remembers its promises, and a
+//! restart would need the same space. It accepts nothing, not even in memory. Otherwise it would
+//! have less after a restart than it acknowledged.
+
+use crate::base::ids::NodeId;
+use crate::node::Node;
+use crate::node::input::{Ask, Space};
+use crate::protocol::log_codec;
+use crate::replica::message::{Proposal, Refused};
+use alloc::vec::Vec;
+use bytes::Bytes;
+
+impl Node {
+    /// The host reported the free space on its disk.
+    pub(in crate::node) fn space(&mut self, space: Space) {
+        self.replica.on_space(space);
+        match space {
+            Space::Enough => {
+                self.snapshots.retry_now(self.now);
+                self.replica.retry_snapshot_request();
+            }
+            Space::Low | Space::Full => self.truncate_to_newest(),
+        }
+    }
+
+    /// Whether this server's disk lacks the space for what `ask` leads to. With a full disk a
+    /// server does not learn decided entries either, so its callers would wait in vain.
+    pub(in crate::node) fn has_no_room_for(&self, ask: &Ask) -> bool {
+        match self.replica.space() {
+            Space::Enough => false,
+            Space::Low => ask.is_new_work(),
+            Space::Full => !ask.is_answered_here(),
+        }
+    }
+
+    /// A leader that is low on disk space refuses new work from any server, because it would be
+    /// appended here first.
+    pub(in crate::node) fn admit(&mut self, from: NodeId, proposals: &mut Vec<Proposal>) {
+        if self.replica.space() == Space::Enough || !self.replica.leads() {
+            return;
+        }
+        let refused = proposals.extract_if(.., |proposal| is_new_work(&proposal.command));
+        let numbers: Vec<u64> = refused.map(|proposal| proposal.number).collect();
+        if !numbers.is_empty() {
+            let reason = Refused::DiskFull;
+            self.replica
+                .refuse(from, numbers, reason, &mut self.effects);
+        }
+    }
+}
+
+/// Whether a command is new work. An unreadable one counts as none: the machine refuses it later.
+fn is_new_work(command: &Bytes) -> bool {
+    log_codec::decode(command).is_ok_and(|command| command.operation.is_new_work())
+}

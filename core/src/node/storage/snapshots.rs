@@ -1,0 +1,403 @@
+//! Makes snapshots, installs those of peers, and truncates the log.
+//!
+//! ```text
+//!  own:    due ──> open ──> chunks ... done ──> durable ──> truncate to the one before
+//!  other:          offer ─> chunks ... done ──> durable ──> swap the machine, the log jumps
+//!                                  └ each is checked by a Restore beside the disk; at the end the hash is
+//! ```
+//! A quorum-only server makes no snapshots. When one is due, it fetches one from its peers and keeps it like
+//! its own. It then serves it to others, and truncates its log.
+//!
+//! The fetching server requests each chunk. A leader that pushed them would keep state and timers
+//! for every follower. A snapshot is durable here before it is installed, or a crash would take
+//! back what was acknowledged.
+//!
+//! One file is under construction at a time. Another snapshot waits meanwhile or is skipped. A
+//! server's own snapshot that was not stored is tried again, with the state at that time.
+
+use crate::base::ids::{NodeId, Slot, SnapshotId};
+use crate::base::limits::{SNAPSHOT_CHUNKS_OPEN, SNAPSHOT_SLICE_RECORDS};
+use crate::base::time::HostTime;
+use crate::machine::snapshot::Slice;
+use crate::machine::{Form, Machine};
+use crate::node::Node;
+use crate::node::input::Space;
+use crate::node::output::{Failure, OperatorEvent, Output, Received, Retired};
+use crate::replica::FetchedChunk;
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+/// The newest complete snapshot on a disk, as `machine::snapshot::Restore` read it.
+#[derive(Debug)]
+pub struct Restored {
+    /// The snapshot.
+    pub id: SnapshotId,
+    /// How many chunks it has.
+    pub chunks: u32,
+    /// The state that it holds.
+    pub machine: Machine,
+    /// The snapshot before it and the number of its chunks, if the disk still has it. Peers may be
+    /// fetching it.
+    pub older: Option<(SnapshotId, u32)>,
+}
+
+/// The purpose of the file under construction.
+#[derive(Debug, Default)]
+enum Making {
+    #[default]
+    Nothing,
+    /// A sweep over this server's own machine writes it.
+    Own(Sweep),
+    /// A peer sends it.
+    Received(SnapshotId),
+    /// It is complete, and the disk makes it durable.
+    Storing(Storing),
+}
+
+/// The progress of a sweep: how many chunks it has produced, and how many of them are on the disk.
+#[derive(Clone, Copy, Debug)]
+struct Sweep {
+    slot: Slot,
+    chunks: u32,
+    stored: u32,
+    /// When to produce the next slice.
+    at: HostTime,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Storing {
+    id: SnapshotId,
+    chunks: u32,
+    /// The peer that sent the last chunk, if a peer sent the snapshot.
+    from: Option<NodeId>,
+}
+
+#[derive(Debug, Default)]
+pub(in crate::node) struct Snapshots {
+    making: Making,
+    /// The newest durable snapshot.
+    newest: Option<SnapshotId>,
+    /// The log up to here is not reliable. An installed snapshot replaced it, and its values may
+    /// never have been chosen. After a restart it is unknown whether a snapshot was installed, so
+    /// this is the slot of the newest one.
+    floor: Slot,
+    /// Set if this server's last own snapshot was not stored.
+    missed: Option<Missed>,
+}
+
+/// One of this server's own snapshots that the disk did not store.
+#[derive(Clone, Copy, Debug)]
+struct Missed {
+    /// When to try again.
+    again_at: HostTime,
+    /// How long to wait if the next attempt fails, too.
+    next_wait: Duration,
+}
+
+/// The first pause after an own snapshot was not stored, and the longest one. Each attempt costs a
+/// sweep.
+const AGAIN_AFTER: Duration = Duration::from_secs(1);
+const AGAIN_AFTER_MAX: Duration = Duration::from_secs(64);
+
+/// The pause between two slices of a sweep, so that it takes at most half of the time.
+const SWEEP_PAUSE: Duration = Duration::from_millis(1);
+
+impl Snapshots {
+    pub(in crate::node) fn new(found: Option<SnapshotId>) -> Self {
+        Self {
+            newest: found,
+            floor: found.map_or(Slot::new(0), |id| id.slot),
+            ..Self::default()
+        }
+    }
+
+    /// The newest durable snapshot.
+    pub(in crate::node) const fn newest(&self) -> Option<SnapshotId> {
+        self.newest
+    }
+
+    /// Slots up to here must not be read from the log.
+    pub(in crate::node) const fn floor(&self) -> Slot {
+        self.floor
+    }
+
+    /// When to produce the next slice, or to try again. None while the disk is busy with earlier
+    /// chunks.
+    pub(in crate::node) fn wake_at(&self) -> Option<HostTime> {
+        match &self.making {
+            Making::Own(sweep) => sweep.may_go_on().then_some(sweep.at),
+            Making::Nothing => self.missed.map(|missed| missed.again_at),
+            Making::Received(_) | Making::Storing(_) => None,
+        }
+    }
+
+    /// Tries again at once, because there may be space now.
+    pub(in crate::node) fn retry_now(&mut self, now: HostTime) {
+        if let Some(missed) = &mut self.missed {
+            missed.again_at = now;
+        }
+    }
+
+    fn miss(&mut self, now: HostTime) {
+        let wait = self.missed.map_or(AGAIN_AFTER, |missed| missed.next_wait);
+        self.missed = Some(Missed {
+            again_at: now.plus(wait),
+            next_wait: (wait * 2).min(AGAIN_AFTER_MAX),
+        });
+    }
+
+    fn is_missed(&self, now: HostTime) -> bool {
+        self.missed.is_some_and(|missed| missed.again_at <= now)
+    }
+
+    /// Asks the disk to make a complete snapshot durable, and to `keep` those that peers fetch.
+    fn store(&mut self, storing: Storing, keep: Vec<SnapshotId>, out: &mut Vec<Output>) {
+        let Storing { id, chunks, .. } = storing;
+        out.push(Output::SnapshotDone { id, chunks, keep });
+        self.making = Making::Storing(storing);
+    }
+
+    const fn is_idle(&self) -> bool {
+        matches!(self.making, Making::Nothing)
+    }
+}
+
+impl Sweep {
+    fn may_go_on(&self) -> bool {
+        let open = usize::try_from(self.chunks.saturating_sub(self.stored));
+        open.is_ok_and(|open| open < SNAPSHOT_CHUNKS_OPEN)
+    }
+}
+
+impl Node {
+    /// After an applied entry, opens a snapshot of the current state if one is due. If one is in
+    /// progress, that is enough. A witness fetches a peer's snapshot instead.
+    pub(in crate::node) fn open_snapshot_if_due(&mut self) {
+        let Some(due) = self.machine.snapshot_due() else {
+            return;
+        };
+        match self.machine.form() {
+            Form::Full if self.snapshots.is_idle() => self.open_snapshot(),
+            Form::Full => {}
+            Form::Witness => self.replica.want_snapshot(due),
+        }
+    }
+
+    fn open_snapshot(&mut self) {
+        self.machine.open_snapshot();
+        self.levels.of_snapshot = self.machine.level();
+        self.snapshots.making = Making::Own(Sweep {
+            slot: self.machine.applied(),
+            chunks: 0,
+            stored: 0,
+            at: self.now,
+        });
+    }
+
+    /// Produces one slice of the sweep, if it is time.
+    pub(in crate::node) fn sweep(&mut self) {
+        let is_wanted = self.snapshots.is_missed(self.now) || !self.backups.is_empty();
+        if self.snapshots.is_idle() && (is_wanted || self.needs_snapshot_of_level()) {
+            self.open_snapshot();
+        }
+        let Making::Own(sweep) = &mut self.snapshots.making else {
+            return;
+        };
+        if self.now < sweep.at || !sweep.may_go_on() {
+            return;
+        }
+        sweep.at = self.now.plus(SWEEP_PAUSE);
+        match self.machine.snapshot_slice(SNAPSHOT_SLICE_RECORDS) {
+            None | Some(Slice::More) => {}
+            Some(Slice::Chunk { slot, index, bytes }) => {
+                assert!(slot == sweep.slot, "the snapshot that was opened is swept");
+                sweep.chunks = index.saturating_add(1);
+                self.out.push(Output::SnapshotChunk {
+                    slot,
+                    index,
+                    bytes,
+                    received: None,
+                });
+            }
+            Some(Slice::Done { id, chunks }) => {
+                let (from, keep) = (None, self.replica.pin_snapshots());
+                self.snapshots
+                    .store(Storing { id, chunks, from }, keep, &mut self.out);
+            }
+        }
+    }
+
+    /// The disk has stored a chunk, and has room for another one.
+    pub(in crate::node) fn chunk_stored(&mut self, slot: Slot, index: u32) {
+        let stored = index.saturating_add(1);
+        match &mut self.snapshots.making {
+            Making::Own(sweep) if sweep.slot == slot => sweep.stored = sweep.stored.max(stored),
+            Making::Received(id) if id.slot == slot => {
+                self.replica.on_chunk_stored(*id, stored, &mut self.effects);
+            }
+            Making::Own(_) | Making::Received(_) | Making::Nothing | Making::Storing(_) => {}
+        }
+    }
+
+    /// Takes the next chunk of a peer's snapshot.
+    pub(in crate::node) fn receive(&mut self, chunk: FetchedChunk) {
+        let (from, id, index, chunks) = (chunk.from, chunk.id, chunk.index, chunk.chunks);
+        if index == 0 && !self.begin_to_receive(id, from) {
+            return;
+        }
+        if !matches!(self.snapshots.making, Making::Received(receiving) if receiving == id) {
+            return;
+        }
+        let received = Received {
+            id,
+            limits: self.limits.machine,
+            seed: self.seed,
+            form: self.machine.form(),
+        };
+        let out = &mut self.out;
+        out.push(Output::SnapshotChunk {
+            slot: id.slot,
+            index,
+            bytes: chunk.bytes,
+            received: (index == 0).then_some(received),
+        });
+        if index + 1 == chunks {
+            let (from, keep) = (Some(from), self.replica.pin_snapshots());
+            self.snapshots
+                .store(Storing { id, chunks, from }, keep, out);
+        }
+    }
+
+    fn begin_to_receive(&mut self, id: SnapshotId, from: NodeId) -> bool {
+        if matches!(self.snapshots.making, Making::Own(_) | Making::Storing(_)) {
+            self.replica.postpone_snapshot(id); // one snapshot at a time
+            return false;
+        }
+        self.report(OperatorEvent::Fetching { id, from });
+        self.snapshots.making = Making::Received(id);
+        true
+    }
+
+    /// A received snapshot does not match its ID. Nothing of it was installed.
+    pub(in crate::node) fn snapshot_bad(&mut self, id: SnapshotId) {
+        if let Some(from) = self.stored(id).and_then(|storing| storing.from) {
+            self.replica.reject_snapshot(id);
+            self.report(OperatorEvent::BadSnapshot { id, from });
+        }
+    }
+
+    /// Abandons a peer's snapshot, because the log arrived first, or because no peer has the rest.
+    pub(in crate::node) fn abandon(&mut self, id: SnapshotId) {
+        if matches!(self.snapshots.making, Making::Received(receiving) if receiving == id) {
+            self.snapshots.making = Making::Nothing;
+            self.out.push(Output::SnapshotAbandoned);
+        }
+    }
+
+    pub(in crate::node) fn snapshot_durable(
+        &mut self,
+        id: SnapshotId,
+        received: Option<Box<Machine>>,
+    ) {
+        let Some(storing) = self.stored(id) else {
+            return;
+        };
+        assert!(
+            storing.from.is_some() == received.is_some(),
+            "what a peer sent is read back before it has a name"
+        );
+        self.replica.on_snapshot_durable(id, storing.chunks);
+        let before = self.snapshots.newest.replace(id);
+        self.snapshots.missed = None;
+        self.answer_backups(id);
+        if let Some(machine) = received {
+            let membership = machine.shared().membership();
+            if self.replica.install(id, membership, &mut self.effects) {
+                return self.install(id, *machine);
+            }
+            self.out.push(Output::Retire(Retired::new(*machine)));
+        }
+        if self.replica.space() != Space::Enough {
+            return self.truncate_to_newest();
+        }
+        // Keeps between one and two snapshot intervals of log. Followers that lag a little read it,
+        // and those that lag more need it after the snapshot that they fetch.
+        if let Some(snapshot) = before {
+            let pinned = self.replica.pinned();
+            let pinned = pinned.first().map_or(snapshot.slot, |oldest| oldest.slot);
+            // A peer's snapshot may be of a slot that is decided here but not applied yet.
+            let upto = snapshot.slot.min(pinned).min(self.machine.applied());
+            self.out.push(Output::Truncate { upto, snapshot });
+        }
+    }
+
+    /// Truncates the log up to the newest snapshot, because disk space is short. Followers that lag
+    /// must fetch the snapshot.
+    pub(in crate::node) fn truncate_to_newest(&mut self) {
+        if let Some(snapshot) = self.snapshots.newest {
+            let upto = snapshot.slot.min(self.machine.applied());
+            self.out.push(Output::Truncate { upto, snapshot });
+        }
+    }
+
+    /// The disk has lost a snapshot, or cannot read it. If it was the newest one, this server soon
+    /// makes another, because the next start would find none.
+    pub(in crate::node) fn snapshot_lost(&mut self, id: SnapshotId) {
+        self.replica.on_snapshot_lost(id);
+        if self.snapshots.newest == Some(id) {
+            self.snapshots.newest = None;
+            match self.machine.form() {
+                Form::Full => {
+                    self.snapshots.miss(self.now);
+                    self.snapshots.retry_now(self.now);
+                }
+                Form::Witness => self.replica.want_snapshot(id.slot),
+            }
+        }
+    }
+
+    /// The disk did not store a snapshot. The log was not truncated for it.
+    pub(in crate::node) fn snapshot_failed(&mut self, id: SnapshotId) {
+        if let Some(storing) = self.stored(id) {
+            if storing.from.is_none() {
+                self.snapshots.miss(self.now);
+                self.fail_backups(&Failure::DiskFull);
+            }
+            self.replica.reject_snapshot(id);
+            self.report(OperatorEvent::SnapshotFailed { id });
+        }
+    }
+
+    fn stored(&mut self, id: SnapshotId) -> Option<Storing> {
+        let Making::Storing(storing) = self.snapshots.making else {
+            return None;
+        };
+        assert!(storing.id == id, "the disk keeps what it was given");
+        self.snapshots.making = Making::Nothing;
+        Some(storing)
+    }
+
+    /// Replaces the machine by the one of a snapshot. The log up to its slot no longer counts.
+    fn install(&mut self, id: SnapshotId, machine: Machine) {
+        assert!(
+            machine.applied() == id.slot,
+            "a snapshot holds what its id says"
+        );
+        self.snapshots.floor = id.slot;
+        self.levels.of_snapshot = machine.level();
+        let before = core::mem::replace(&mut self.machine, machine);
+        self.work
+            .on_machine_replaced(before.visits(), self.machine.visits());
+        self.checked_sessions = crate::node::CheckedSessions::default();
+        self.begin_digests();
+        self.out.push(Output::Retire(Retired::new(before)));
+        self.hear_applied();
+        let (upto, snapshot) = (id.slot, id);
+        self.out.push(Output::Truncate { upto, snapshot });
+        self.report(OperatorEvent::Installed { id });
+        self.settle_skipped();
+        self.answer_reads();
+        self.check_all_watchers();
+    }
+}

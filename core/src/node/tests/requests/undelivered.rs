@@ -1,0 +1,277 @@
+//! Grants without a timeout whose clients disconnected before they got the answer.
+
+use super::*;
+use crate::base::limits::POSITION_KEPT;
+use crate::node::input::Admin;
+use crate::query::SessionContents;
+
+/// A claim without a timeout.
+fn forever(name: &str, wait_ms: u64) -> Ask {
+    match acquire(name, wait_ms) {
+        Ask::Acquire(acquire) => Ask::Acquire(Acquire {
+            life: Life::Static,
+            ..acquire
+        }),
+        other => other,
+    }
+}
+
+fn is_held(world: &mut World, name: &str) -> bool {
+    !view(world, 1, name).holders.is_empty()
+}
+
+/// Requests two locks at servers 2 and 3, and disconnects before the answers. One lock is free, and
+/// the other one is released meanwhile. Messages on the `late` link arrive only afterwards.
+fn vanish(world: &mut World, clients: [Client; 2], late: (u64, u64)) {
+    world.cut.push((1, 2)); // the answer will be late
+    let at_once = world.ask(2, clients[0], forever("a", 0));
+    world.step(2, gone(at_once));
+    world.cut.clear();
+    let held = world.ask(1, Client::None, acquire("b", 0));
+    let waits = world.ask(3, clients[1], forever("b", 60_000));
+    world.run(MS * 500);
+    world.cut.push(late);
+    let proof = proof(&grant(world, held));
+    world.ask(2, Client::None, Ask::release(proof));
+    world.run(MS * 5);
+    world.step(3, gone(waits));
+    world.deliver();
+    world.cut.clear();
+    world.run(MS * 1_000);
+}
+
+/// The client has a key and may ask again, for a limited agreed time.
+#[test]
+fn a_static_lock_of_a_client_with_a_key_that_vanished_is_free_after_a_while() {
+    let mut world = cluster();
+    // The messages of server 3 are late: first that the caller is connected, and then that it
+    // disconnected.
+    vanish(&mut world, [key(1), key(2)], (3, 1));
+    for name in ["a", "b"] {
+        assert!(is_held(&mut world, name), "{name}");
+    }
+    world.run(POSITION_KEPT);
+    for name in ["a", "b"] {
+        assert!(!is_held(&mut world, name), "{name}");
+    }
+}
+
+/// The client gives up two tries, at one server or at two, before either is answered.
+#[test]
+fn a_static_lock_that_was_asked_for_twice_in_vain_is_free_after_a_while() {
+    for second in [2, 3] {
+        let mut world = cluster();
+        world.cut.extend([(1, 2), (1, 3)]); // the answers will be late
+        for node in [2, second] {
+            let tag = world.ask(node, key(1), forever("a", 0));
+            world.step(node, gone(tag));
+        }
+        world.cut.clear();
+        world.run(MS * 3_000);
+        assert!(is_held(&mut world, "a"), "{second}");
+        world.run(POSITION_KEPT);
+        assert!(!is_held(&mut world, "a"), "{second}");
+    }
+}
+
+/// What a client finds in its session when it comes back.
+fn contents(world: &mut World, session: SessionId) -> SessionContents {
+    let after = Fence::default();
+    let ask = Ask::Read(Query::SessionContents { session, after });
+    let tag = world.ask(1, Client::None, ask);
+    world.run(MS * 300);
+    match world.reply(tag) {
+        Some(Reply::SessionContents {
+            contents: Ok(contents),
+            ..
+        }) => contents.clone(),
+        other => panic!("no session: {other:?}"),
+    }
+}
+
+/// A client that comes back to the session finds the locks. Otherwise they end with the session.
+#[test]
+fn static_locks_of_a_session_whose_client_vanished_live_with_the_session() {
+    let mut world = cluster();
+    let session = open(&mut world, 60_000);
+    // Server 3 learns of the grant after the client has disconnected.
+    let clients = [1, 2].map(|seq| numbered(session, seq));
+    vanish(&mut world, clients, (1, 3));
+    let has = contents(&mut world, session).grants;
+    assert_eq!(has.len(), 2, "{has:?}");
+    world.run(MS * 50_000);
+    for name in ["a", "b"] {
+        assert!(is_held(&mut world, name), "{name}");
+    }
+    world.run(MS * 10_000);
+    for name in ["a", "b"] {
+        assert!(!is_held(&mut world, name), "{name}");
+    }
+}
+
+/// The client was killed while it waited. It does not matter whether its server has restarted
+/// since.
+#[test]
+fn a_static_lock_that_a_client_does_not_wait_for_any_more_lives_with_its_session() {
+    for restarts in [false, true] {
+        let mut world = cluster();
+        let session = open(&mut world, 20_000);
+        let held = world.ask(1, Client::None, acquire("a", 0));
+        let waits = world.ask(3, numbered(session, 1), forever("a", 60_000));
+        world.run(MS * 50);
+        if restarts {
+            world.nodes.remove(&3);
+            world.start(3);
+        } else {
+            world.step(3, gone(waits));
+        }
+        world.run(MS * 2_000);
+        let proof = proof(&grant(&world, held));
+        world.ask(2, Client::None, Ask::release(proof));
+        world.run(MS * 50);
+        assert_eq!(contents(&mut world, session).grants.len(), 1);
+        world.run(MS * 19_000);
+        assert!(!is_held(&mut world, "a"), "{restarts}");
+    }
+}
+
+/// The client waited at a server that died with it, and starts again after the session has ended.
+#[test]
+fn a_static_lock_whose_server_died_with_the_client_is_not_granted_to_them() {
+    let mut world = cluster();
+    let session = open(&mut world, 20_000);
+    let held = world.ask(1, Client::None, acquire("a", 0));
+    world.ask(3, numbered(session, 1), forever("a", 60_000));
+    world.run(MS * 50);
+    world.nodes.remove(&3);
+    let proof = proof(&grant(&world, held));
+    world.ask(2, Client::None, Ask::release(proof));
+    world.run(MS * 21_000);
+    world.start(3);
+    world.run(MS * 2_000);
+    assert!(!is_held(&mut world, "a"));
+}
+
+/// The client lost its connection when it got the lock, and asks again at another server. From then
+/// on the lock has no end.
+#[test]
+fn a_static_lock_that_a_session_asks_for_again_outlives_the_session() {
+    let mut world = cluster();
+    let session = open(&mut world, 10_000);
+    let clients = [1, 2].map(|seq| numbered(session, seq));
+    vanish(&mut world, clients, (1, 3));
+    for (name, seq) in [("a", 1), ("b", 2)] {
+        let again = world.ask(1, numbered(session, seq), forever(name, 0));
+        world.run(MS * 50);
+        let grant = grant(&world, again).0;
+        assert_eq!((grant.life, grant.remaining_ms), (Life::Static, None));
+    }
+    world.run(MS * 30_000);
+    for name in ["a", "b"] {
+        assert!(is_held(&mut world, name), "{name}");
+    }
+}
+
+/// A client waits at one server, and a copy of its first request reaches the log late. The client
+/// still gets its grant at that server.
+#[test]
+fn a_late_copy_of_a_session_s_request_takes_nothing_from_its_client() {
+    let mut world = cluster();
+    let session = open(&mut world, 60_000);
+    let held = world.ask(1, Client::None, forever("a", 0));
+    world.is_lost = |from, message| from == 3 && matches!(message, Message::Forward { .. });
+    let first = world.ask(3, numbered(session, 1), forever("a", 600_000));
+    world.run(MS * 300);
+    world.step(3, gone(first));
+    let again = world.ask(2, numbered(session, 1), forever("a", 600_000));
+    world.run(MS * 50);
+    world.is_lost = |_, _| false;
+    world.run(MS * 3_000);
+    let proof = proof(&grant(&world, held));
+    world.ask(1, Client::None, Ask::release(proof));
+    world.run(MS * 2_000);
+    assert_eq!(grant(&world, again).0.life, Life::Static);
+    assert!(contents(&mut world, session).grants.is_empty());
+}
+
+#[test]
+fn a_lost_answer_ends_no_lock_that_a_second_connection_got() {
+    let mut world = cluster();
+    let held = world.ask(1, Client::None, acquire("a", 0));
+    let [first, second] = [(); 2].map(|()| world.ask(3, key(1), forever("a", 60_000)));
+    world.run(MS * 50);
+    let proof = proof(&grant(&world, held));
+    world.ask(1, Client::None, Ask::release(proof));
+    world.run(MS * 50);
+    assert_eq!(grant(&world, second).0.remaining_ms, None);
+    // The HTTP API reports an answer whose connection has closed.
+    let Some(Reply::Decided { unheard, .. }) = world.reply(first).cloned() else {
+        panic!("{:?}", world.reply(first));
+    };
+    if let Some(lost) = unheard {
+        world.principal = Principal::Itself;
+        world.ask(3, Client::None, Ask::Admin(Admin::Unheard(lost)));
+        world.principal = Principal::Local;
+    }
+    world.run(POSITION_KEPT + MS * 1_000);
+    assert!(is_held(&mut world, "a"));
+}
+
+#[test]
+fn a_static_claim_that_leaves_with_a_202_is_not_answered_with_a_session_lock() {
+    let mut world = cluster();
+    let session = open(&mut world, 60_000);
+    let held = world.ask(1, Client::None, acquire("a", 0));
+    let tag = world.ask(3, numbered(session, 1), forever("a", 60_000));
+    world.run(MS * 50);
+    world.cut.push((1, 3)); // server 3 hears late of the offer
+    let proof = proof(&grant(&world, held));
+    world.ask(1, Client::None, Ask::release(proof));
+    world.run(MS * 5);
+    world.step(3, Input::Gone { tag, returns: true });
+    world.run(MS * 5);
+    world.cut.clear();
+    world.run(MS * 1_000);
+    assert!(matches!(world.answer(tag), Answer::Queued { .. }));
+    let again = world.ask(3, numbered(session, 1), forever("a", 0));
+    world.run(MS * 50);
+    assert_eq!(grant(&world, again).0.life, Life::Static);
+}
+
+#[test]
+fn a_copy_after_its_time_does_not_keep_a_static_lock() {
+    let mut world = cluster();
+    world.cut.push((1, 2)); // the answer will be late
+    let first = world.ask(2, key(1), forever("a", 0));
+    world.step(2, gone(first));
+    world.cut.clear();
+    world.run(MS * 1_000);
+    let (again, input) = world.request(key(1), forever("a", 0));
+    world.step(3, input);
+    let late = core::mem::take(&mut world.net);
+    world.step(3, gone(again));
+    world.run(MS * 11_000);
+    world.ask(1, Client::None, acquire("other", 0)); // agreed time reaches server 3
+    world.run(MS * 2_000);
+    world.net.extend(late);
+    world.run(POSITION_KEPT * 2);
+    assert!(!is_held(&mut world, "a"));
+}
+
+#[test]
+fn an_overtaken_copy_is_not_cancelled_with_the_later_one() {
+    let mut world = cluster();
+    world.ask(1, Client::None, forever("a", 0));
+    let (stays, input) = world.request(key(1), acquire("a", 600_000));
+    world.step(3, input);
+    let late = core::mem::take(&mut world.net);
+    let leaves = world.ask(3, key(1), acquire("a", 600_000));
+    world.run(MS * 5);
+    world.net.extend(late); // before the report
+    world.step(3, gone(leaves));
+    world.run(MS * 50);
+    assert_eq!(world.reply(stays), Some(&Reply::Failed(Failure::Unknown)));
+    let again = world.ask(3, key(1), acquire("a", 600_000));
+    world.run(POSITION_KEPT + MS * 2_000);
+    assert!(matches!(world.answer(again), Answer::Queued { .. }));
+}

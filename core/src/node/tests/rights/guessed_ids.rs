@@ -1,0 +1,305 @@
+//! Users name locks and claims of others, by numbers, tokens and names that can be guessed.
+
+use super::*;
+use crate::base::ids::{RequestId, RequestSeq};
+use crate::query::Order;
+use core::mem::discriminant;
+
+const HIDDEN: &str = "billing/7";
+
+/// Numbers that the next entries may give to claims and sessions.
+fn coming(world: &World) -> impl Iterator<Item = u64> + use<> {
+    let applied = world.nodes[&1].view().applied.get();
+    (1..=6).map(move |later| (applied + later) << 12)
+}
+
+#[test]
+fn a_user_learns_nothing_of_a_claim_that_comes_after_the_query() {
+    let mut world = world();
+    granted(&mut world, "", acquire(HIDDEN, 0));
+    world.principal = key_of("read");
+    let watch = |number| {
+        let what = Watched::Position {
+            ticket: TicketId::new(number),
+            position: 1,
+        };
+        Ask::Watch(Watch {
+            what,
+            wait_ms: 1_000,
+        })
+    };
+    let asked: Vec<Tag> = coming(&world)
+        .map(|number| world.ask(1, Client::None, watch(number)))
+        .collect();
+    let waits = ask_as(&mut world, "", acquire(HIDDEN, 10_000));
+    let Reply::Decided {
+        answer: Answer::Queued { ticket, .. },
+        ..
+    } = waits
+    else {
+        panic!("{waits:?}");
+    };
+    world.run(MS * 500);
+    let heard = asked.iter().filter_map(|tag| world.reply(*tag));
+    let heard: Vec<&Reply> = heard.collect();
+    let is_none = |reply: &&Reply| matches!(reply, Reply::Position { place: None, .. });
+    assert!(!heard.is_empty() && heard.iter().all(is_none), "{heard:?}");
+    let known = ask_as(&mut world, "", Ask::Stale(Query::Position { ticket }));
+    assert!(matches!(known, Reply::Position { place: Some(_), .. }));
+}
+
+fn refusal(reply: Reply) -> Refusal {
+    match reply {
+        Reply::Decided {
+            answer: Answer::Refused(refusal),
+            ..
+        } => refusal,
+        other => panic!("{other:?}"),
+    }
+}
+
+#[test]
+fn only_a_right_for_all_locks_ends_a_session_without_locks() {
+    let mut world = world();
+    let session = recheck::open(&mut world, "lock", false);
+    let kill = || {
+        let cause = cause();
+        Ask::Kill(Kill { session, cause })
+    };
+    let hidden = refusal(ask_as(&mut world, "force", kill()));
+    assert_eq!(hidden, Refusal::NoSuchSession);
+    add_user(&mut world, "force", right(Verb::Read, "*", Some(0)));
+    assert!(is_forbidden(&ask_as(&mut world, "force", kill())));
+    add_user(&mut world, "force", right(Verb::Force, "*", Some(0)));
+    let Reply::Decided { answer, .. } = ask_as(&mut world, "force", kill()) else {
+        panic!("the log answers");
+    };
+    assert!(matches!(answer, Answer::Killed { .. }), "{answer:?}");
+}
+
+#[test]
+fn what_is_not_there_yet_is_not_taken_from_others() {
+    let mut world = world();
+    let fence = granted(&mut world, "", acquire("deploy/prod", 0)).fence;
+    let cancel = |number| Ask::Cancel {
+        ticket: TicketId::new(number),
+    };
+    let kill = |number: u64| {
+        Ask::Kill(Kill {
+            session: SessionId::new(number.into()),
+            cause: cause(),
+        })
+    };
+    let force = |_| {
+        Ask::Force(Force {
+            key: path("deploy/prod"),
+            fence: Fence::new(fence.get() + 1),
+            after_ms: None,
+            cause: cause(),
+        })
+    };
+    let asks: [(&str, &dyn Fn(u64) -> Ask); 3] =
+        [("lock", &cancel), ("force", &kill), ("force", &force)];
+    for (user, ask) in asks {
+        let ask = ask(coming(&world).next().unwrap());
+        let applied = world.nodes[&1].view().applied;
+        let refused = refusal(ask_as(&mut world, user, ask.clone()));
+        assert_eq!(
+            world.nodes[&1].view().applied,
+            applied,
+            "it is not proposed"
+        );
+        // Users who may see all locks get the same answer from the log.
+        for user in ["admin", ""] {
+            let usual = refusal(ask_as(&mut world, user, ask.clone()));
+            assert_eq!(discriminant(&refused), discriminant(&usual), "{ask:?}");
+        }
+    }
+}
+
+#[test]
+fn a_made_up_token_and_a_guessed_fence_tell_nothing_of_hidden_grants() {
+    let mut world = world();
+    let hidden = granted(&mut world, "", acquire(HIDDEN, 0));
+    let never = Fence::new(7);
+    let made_up = |fence| Proof {
+        key: path("deploy/prod"),
+        fence,
+        session: None,
+        token: Token([7; 32]),
+        bound: None,
+    };
+    let asks = |fence| {
+        let proof = || made_up(fence);
+        [
+            Ask::Renew {
+                proof: proof(),
+                ttl_ms: None,
+            },
+            Ask::Convert(proof().convert(Parts::one(path("deploy/prod"), Mode::Shared), 0)),
+            Ask::Force(Force {
+                key: path("deploy/prod"),
+                fence,
+                after_ms: None,
+                cause: cause(),
+            }),
+        ]
+    };
+    for (ask, of_none) in asks(hidden.fence).into_iter().zip(asks(never)) {
+        let user = match ask {
+            Ask::Force(_) => "force",
+            _ => "lock",
+        };
+        let said = |reply| match reply {
+            Reply::Decided { answer, .. } => alloc::format!("{answer:?}"),
+            other => alloc::format!("{other:?}"),
+        };
+        let (of_hidden, of_none) = (
+            said(ask_as(&mut world, user, ask.clone())),
+            said(ask_as(&mut world, user, of_none)),
+        );
+        assert_eq!(of_hidden, of_none, "{ask:?}");
+    }
+}
+
+#[test]
+fn a_claim_that_is_explained_is_as_unknown_as_one_that_never_was() {
+    let mut world = world();
+    granted(&mut world, "", acquire(HIDDEN, 0));
+    let waits = ask_as(&mut world, "", acquire(HIDDEN, 10_000));
+    let Reply::Decided {
+        answer: Answer::Queued { ticket, .. },
+        ..
+    } = waits
+    else {
+        panic!("{waits:?}");
+    };
+    let mut explain = |ticket| {
+        let ask = Box::new(Ask::Cancel { ticket });
+        let is_stale = true;
+        match ask_as(&mut world, "lock", Ask::Explain { ask, is_stale }) {
+            Reply::DryRun { outcome, .. } => outcome,
+            other => panic!("{other:?}"),
+        }
+    };
+    assert_eq!(explain(ticket), explain(TicketId::new(7)));
+}
+
+/// Users choose the keys of their requests independently of each other.
+#[test]
+fn users_name_their_requests_without_regard_to_each_other() {
+    let mut world = world();
+    add_user(&mut world, "other", right(Verb::Lock, "deploy/*", Some(0)));
+    let client = Client::Key(RequestId::new(17));
+    let mut ask = |user, lock: &str| {
+        world.principal = key_of(user);
+        let tag = world.ask(1, client, acquire(lock, 0));
+        world.run(MS * 20);
+        match world.answer(tag) {
+            Answer::Granted(grant) => Ok(grant.fence),
+            other => Err(Box::new(other.clone())),
+        }
+    };
+    let first = ask("lock", "deploy/1");
+    assert!(first.is_ok(), "{first:?}");
+    assert!(ask("other", "deploy/2").is_ok());
+    assert_eq!(ask("lock", "deploy/1"), first, "a retry is one");
+    let reused = ask("lock", "deploy/3");
+    assert_eq!(
+        reused,
+        Err(Box::new(Answer::Refused(Refusal::RequestIdReused)))
+    );
+}
+
+/// Opens a session that holds a lock, for a user or for a client without one.
+pub(super) fn session_with(world: &mut World, user: &str, lock: &str) -> SessionId {
+    let open = Ask::OpenSession {
+        ttl_ms: 60_000,
+        identifier: Bytes::copy_from_slice(lock.as_bytes()),
+        threads: false,
+        grace_ms: None,
+    };
+    let opened = ask_as(world, user, open);
+    let Reply::Decided {
+        answer: Answer::SessionOpened { session, .. },
+        ..
+    } = opened
+    else {
+        panic!("{opened:?}");
+    };
+    let held = ask_in(world, user, (session, 1), lock);
+    assert!(matches!(held, Answer::Granted(_)), "{held:?}");
+    session
+}
+
+/// A session requests a lock, and waits for it if necessary.
+pub(super) fn ask_in(
+    world: &mut World,
+    user: &str,
+    (id, seq): (SessionId, u64),
+    lock: &str,
+) -> Answer {
+    let (seq, done_through) = (RequestSeq::new(seq), RequestSeq::default());
+    let client = Client::Session {
+        id,
+        seq,
+        done_through,
+    };
+    if !user.is_empty() {
+        world.principal = key_of(user);
+    }
+    let part = Parts::one(path(lock), Mode::Exclusive);
+    let claim = Ask::Acquire(Acquire {
+        wait_ms: 10_000,
+        ..Acquire::of(part, Life::Session)
+    });
+    let tag = world.ask(1, client, claim);
+    world.run(MS * 20);
+    world.principal = Principal::Local;
+    world.answer(tag).clone()
+}
+
+#[test]
+fn a_deadlock_names_no_holders_of_hidden_locks() {
+    for (user, shown) in [("lock", 1), ("", 3)] {
+        let mut world = world();
+        let own = session_with(&mut world, user, "deploy/a");
+        let near = session_with(&mut world, "", "deploy/b");
+        let far = session_with(&mut world, "", "secret/x");
+        ask_in(&mut world, "", (near, 2), "secret/x");
+        ask_in(&mut world, "", (far, 2), "deploy/a");
+        let refused = ask_in(&mut world, user, (own, 2), "deploy/b");
+        let Answer::Refused(Refusal::Deadlock { by }) = refused else {
+            panic!("{refused:?}");
+        };
+        assert_eq!(by.len(), shown, "{by:?}");
+    }
+}
+
+/// How many locks a user finds behind a hidden one, if the longest queue comes first.
+fn listed_behind_hidden(world: &mut World) -> usize {
+    let listing = Listing {
+        order: Order::parse("waiting()").unwrap(),
+        after: Some(path(HIDDEN)),
+        limit: 10,
+        ..Listing::default()
+    };
+    match ask_as(world, "read", Ask::Read(Query::List(listing))) {
+        Reply::Locks { page, .. } => page.locks.len(),
+        other => panic!("{other:?}"),
+    }
+}
+
+#[test]
+fn a_page_does_not_tell_how_many_wait_for_a_hidden_lock() {
+    let mut world = world();
+    for lock in ["deploy/a", HIDDEN] {
+        granted(&mut world, "", acquire(lock, 0));
+    }
+    ask_as(&mut world, "", acquire("deploy/a", 60_000));
+    let before = listed_behind_hidden(&mut world);
+    for _ in 0..2 {
+        ask_as(&mut world, "", acquire(HIDDEN, 60_000));
+    }
+    assert_eq!(listed_behind_hidden(&mut world), before);
+}

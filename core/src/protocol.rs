@@ -1,0 +1,18 @@
+//! Commands, their answers, the names of locks, and their bytes in the log.
+
+pub mod answer;
+pub mod command;
+pub mod key;
+pub mod limit_group;
+pub mod lock_set;
+pub mod log_codec;
+pub(crate) mod schema;
+pub mod selector;
+pub mod session_name;
+pub mod tags;
+pub mod worker_request;
+
+/// A length as a number of 64 bits.
+pub(crate) fn u64_of(len: usize) -> u64 {
+    u64::try_from(len).unwrap_or(u64::MAX)
+}

@@ -1,0 +1,52 @@
+//! The details of a refusal because a limit or a user's quota is reached.
+
+use crate::config::command;
+use crate::protocol::key::{Key, LIMIT_NAME, text_in};
+use alloc::string::{String, ToString};
+use core::fmt;
+
+/// The limit that stops a claim.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct LimitFull {
+    /// The counter: the limit's name, and the values that it counts.
+    pub counter: Key,
+    /// The limit's maximum.
+    pub max: u32,
+    /// The permits in use.
+    pub used: u64,
+}
+
+impl LimitFull {
+    /// The name of the limit, or of the override as `LIMIT/OVERRIDE`.
+    pub fn limit(&self) -> &str {
+        text_in(self.counter.as_bytes(), LIMIT_NAME)
+    }
+}
+
+impl fmt::Display for LimitFull {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (limit, max, used) = (self.limit(), self.max, self.used);
+        let values = self.counter.without(LIMIT_NAME);
+        let values = values.map(|key| key.to_string()).unwrap_or_default();
+        write!(f, "limit {limit} allows {max} at once for {values}")?;
+        if used == 0 && max > 0 {
+            return f.write_str("; the claim asks for more permits");
+        }
+        write!(f, "; in use: {used}")
+    }
+}
+
+/// A user that already has as many locks as allowed.
+#[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
+#[error(
+    "user {user} may hold and wait for {max} locks at once in zone {zone}; an admin can allow more: {} --max-locks N",
+    command(user, "lock LOCKS", zone)
+)]
+pub struct UserFull {
+    /// The user.
+    pub user: String,
+    /// The name of the zone.
+    pub zone: String,
+    /// The most locks that the user may hold and wait for.
+    pub max: u32,
+}

@@ -1,0 +1,114 @@
+//! Checks the values of claims, and of the commands for limits and work queues.
+
+use super::{Acquire, Mode};
+use crate::base::limits::{
+    ITEM_BYTES_MAX, ITEM_DELAY_MS_MAX, PERMITS_MAX, PRIORITY_MAX, REASON_BYTES_MAX, VALUE_BYTES_MAX,
+};
+use crate::protocol::key::{Key, KeyKind, LIMITS_NAME, check_name};
+use crate::protocol::limit_group::Group;
+use crate::protocol::worker_request::Take;
+
+const MANAGED: &str = "only servers take the counter of a limit, or a channel of a queue";
+
+impl Acquire {
+    /// Checks the keys that belong to limits and work queues.
+    pub(crate) fn check_indirect(&self) -> Result<(), &'static str> {
+        let kinds = self.parts.iter().map(|part| (part.key.kind(), part));
+        let mut special = kinds.filter(|(kind, _)| *kind != KeyKind::Plain);
+        let Some((kind, part)) = special.next() else {
+            return Ok(());
+        };
+        if self.any.is_some() || self.reentrant || special.next().is_some() {
+            return Err(
+                "a claim for limits or for an item has one set of pairs, and is neither re-entrant nor for any of several locks",
+            );
+        }
+        match kind {
+            KeyKind::Limited if part.key.permits().is_none() => {
+                Err("the number of permits must be from 1 to 2^30, as a u32")
+            }
+            KeyKind::Limited if part.mode != Mode::Shared => {
+                Err("the pairs for limits are claimed in the mode shared")
+            }
+            KeyKind::Limited => part.key.check_pairs(LIMITS_NAME),
+            KeyKind::Workers if self.parts.count() > 1 || part.mode != Mode::Exclusive => {
+                Err("a claim for an item is exclusive, and names no other lock")
+            }
+            KeyKind::Workers => Take::check(&part.key),
+            KeyKind::Plain | KeyKind::Channel | KeyKind::Counter => Err(MANAGED),
+        }
+    }
+
+    /// Whether the grant of this claim can write a value: its first lock must be known in advance, and
+    /// the grant must be a new one.
+    pub fn may_have_value(&self) -> bool {
+        self.any.is_none() && !self.reentrant && self.parts.indirect().is_none()
+    }
+
+    pub(crate) fn check_value(&self) -> Result<(), &'static str> {
+        match self.parts.value() {
+            Some(value) if value.len() > VALUE_BYTES_MAX => Err("the value is too long"),
+            Some(value) if value.is_empty() => Err("the value of a claim can't be empty"),
+            Some(_) if !self.may_have_value() => Err(
+                "a claim with a value can't be re-entrant, for limits, or for any of several locks: write the value after the grant",
+            ),
+            Some(_) | None => Ok(()),
+        }
+    }
+}
+
+/// Checks a lock that a client converts or resizes.
+pub(crate) fn check_unmanaged(key: &Key, mode: Mode) -> Result<(), &'static str> {
+    match key.kind() {
+        KeyKind::Plain => Ok(()),
+        KeyKind::Limited if mode == Mode::Shared => Ok(()),
+        KeyKind::Limited | KeyKind::Counter | KeyKind::Channel | KeyKind::Workers => {
+            Err("the locks of limits and queues can't be converted or resized")
+        }
+    }
+}
+
+/// Checks the name of a limit, or of an override as `LIMIT/OVERRIDE`.
+pub(crate) fn check_limit_name(name: &str) -> Result<(), &'static str> {
+    name.splitn(2, '/').try_for_each(check_name)
+}
+
+pub(crate) fn check_limit(name: &str, group: &Group, max: Option<u32>) -> Result<(), &'static str> {
+    if max > Some(PERMITS_MAX) {
+        return Err("the maximum must be from 0 to 2^30");
+    }
+    check_limit_name(name).and(group.check())
+}
+
+pub(crate) fn check_push(
+    channel: &Key,
+    data: &[u8],
+    delay_ms: u64,
+    priority: u8,
+) -> Result<(), &'static str> {
+    if data.len() > ITEM_BYTES_MAX {
+        return Err("an item can have at most 16 KiB");
+    }
+    if delay_ms > ITEM_DELAY_MS_MAX {
+        return Err("an item can be delayed by at most a year");
+    }
+    if priority > PRIORITY_MAX {
+        return Err("the priority must be from 0 to 9");
+    }
+    channel.check_channel()
+}
+
+/// Checks a key that stands for a whole queue. With further pairs, a right to one channel would do.
+pub(crate) fn check_queue(queue: &Key) -> Result<(), &'static str> {
+    if queue.own_pairs().is_some() {
+        return Err("a queue is named by the pair _queue alone");
+    }
+    queue.check_channel()
+}
+
+pub(crate) const fn check_reason(reason: &str) -> Result<(), &'static str> {
+    if reason.len() > REASON_BYTES_MAX {
+        return Err("the reason can have at most 255 bytes");
+    }
+    Ok(())
+}

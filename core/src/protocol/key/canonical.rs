@@ -1,0 +1,353 @@
+//! Writes and reads the canonical form of keys.
+
+use super::reserved_pairs::{COUNT_NAME, stands_alone};
+use super::{KeyError, PAIR_PREFIX, PATH_NAME, Value};
+use crate::base::limits::{KEY_BYTES_MAX, KEY_PAIRS_MAX, NAME_BYTES_MAX, VALUE_BYTES_MAX};
+use crate::base::name_pairs::{BYTES, RawPair, STRING, first_zero, width};
+use alloc::borrow::Cow;
+use alloc::string::String;
+use alloc::vec::Vec;
+use bytes::BufMut;
+
+const U8: u8 = 1;
+const U16: u8 = 2;
+const U32: u8 = 3;
+const U64: u8 = 4;
+const I8: u8 = 5;
+const I16: u8 = 6;
+const I32: u8 = 7;
+const I64: u8 = 8;
+const F32: u8 = 9;
+const F64: u8 = 10;
+
+/// How the key of each path begins: [`PATH_NAME`], its end, and the tag of a string.
+pub(crate) const PATH_START: &[u8] = b"_path\0\x0b";
+
+const SIGN_32: u32 = 1 << 31;
+const SIGN_64: u64 = 1 << 63;
+
+/// Writes one pair, after checking it.
+pub(super) fn put_pair(out: &mut Vec<u8>, name: &str, value: &Value) -> Result<(), KeyError> {
+    if name.is_empty() {
+        return Err(KeyError::NameEmpty);
+    }
+    if name.len() > NAME_BYTES_MAX {
+        return Err(KeyError::NameTooLong { len: name.len() });
+    }
+    put_escaped(out, name.as_bytes());
+    out.push(0);
+    match value {
+        Value::U8(number) => put(out, U8, &number.to_be_bytes()),
+        Value::U16(number) => put(out, U16, &number.to_be_bytes()),
+        Value::U32(number) => put(out, U32, &number.to_be_bytes()),
+        Value::U64(number) => put(out, U64, &number.to_be_bytes()),
+        Value::I8(number) => put(out, I8, &(number ^ i8::MIN).to_be_bytes()),
+        Value::I16(number) => put(out, I16, &(number ^ i16::MIN).to_be_bytes()),
+        Value::I32(number) => put(out, I32, &(number ^ i32::MIN).to_be_bytes()),
+        Value::I64(number) => put(out, I64, &(number ^ i64::MIN).to_be_bytes()),
+        Value::F32(number) => put(out, F32, &sortable_32(*number)?.to_be_bytes()),
+        Value::F64(number) => put(out, F64, &sortable_64(*number)?.to_be_bytes()),
+        Value::String(text) => put_bytes(out, STRING, text.as_bytes())?,
+        Value::Bytes(bytes) => put_bytes(out, BYTES, bytes)?,
+    }
+    Ok(())
+}
+
+/// The bytes of the key of a path that has no zero.
+pub(super) const fn len_of_path(path: &str) -> usize {
+    PATH_START.len() + path.len() + 1
+}
+
+/// Writes the one pair of a path, after checking it.
+pub(super) fn put_path(out: &mut impl BufMut, path: &str) -> Result<(), KeyError> {
+    if path.is_empty() {
+        return Err(KeyError::Empty);
+    }
+    if path.len() > NAME_BYTES_MAX {
+        return Err(KeyError::NameTooLong { len: path.len() });
+    }
+    out.put_slice(PATH_START);
+    put_escaped(out, path.as_bytes());
+    out.put_u8(0);
+    Ok(())
+}
+
+/// The path in a key that was checked before, if it is one.
+pub(super) fn path(bytes: &[u8]) -> Option<Cow<'_, str>> {
+    let escaped = bytes.strip_prefix(PATH_START)?.strip_suffix(&[0])?;
+    match core::str::from_utf8(escaped) {
+        Ok(path) => Some(Cow::Borrowed(path)),
+        // The escape of a zero is not UTF-8.
+        Err(_) => Some(Cow::Owned(text(&unescaped(escaped)))),
+    }
+}
+
+fn put(out: &mut Vec<u8>, tag: u8, value: &[u8]) {
+    out.push(tag);
+    out.extend_from_slice(value);
+}
+
+fn put_bytes(out: &mut Vec<u8>, tag: u8, value: &[u8]) -> Result<(), KeyError> {
+    if value.len() > VALUE_BYTES_MAX {
+        return Err(KeyError::ValueTooLong { len: value.len() });
+    }
+    out.push(tag);
+    put_escaped(out, value);
+    out.push(0);
+    Ok(())
+}
+
+/// Writes `bytes` with each zero as `00 ff`.
+pub(super) fn put_escaped(out: &mut impl BufMut, mut bytes: &[u8]) {
+    while let Some((piece, rest)) = first_zero(bytes).and_then(|at| bytes.split_at_checked(at + 1))
+    {
+        out.put_slice(piece);
+        out.put_u8(0xff);
+        bytes = rest;
+    }
+    out.put_slice(bytes);
+}
+
+fn sortable_32(number: f32) -> Result<u32, KeyError> {
+    if number.is_nan() {
+        return Err(KeyError::NotANumber);
+    }
+    let bits = if number == 0.0 { 0 } else { number.to_bits() };
+    Ok(if bits & SIGN_32 == 0 {
+        bits | SIGN_32
+    } else {
+        !bits
+    })
+}
+
+fn sortable_64(number: f64) -> Result<u64, KeyError> {
+    if number.is_nan() {
+        return Err(KeyError::NotANumber);
+    }
+    let bits = if number == 0.0 { 0 } else { number.to_bits() };
+    Ok(if bits & SIGN_64 == 0 {
+        bits | SIGN_64
+    } else {
+        !bits
+    })
+}
+
+const fn number_32(sortable: u32) -> f32 {
+    f32::from_bits(if sortable & SIGN_32 == 0 {
+        !sortable
+    } else {
+        sortable ^ SIGN_32
+    })
+}
+
+const fn number_64(sortable: u64) -> f64 {
+    f64::from_bits(if sortable & SIGN_64 == 0 {
+        !sortable
+    } else {
+        sortable ^ SIGN_64
+    })
+}
+
+/// Checks whether `bytes` are a key in canonical form. Allocates nothing.
+pub(super) fn check(bytes: &[u8]) -> Result<(), KeyError> {
+    if bytes.is_empty() {
+        return Err(KeyError::Empty);
+    }
+    if bytes.len() > KEY_BYTES_MAX {
+        return Err(KeyError::TooLong { len: bytes.len() });
+    }
+    let mut reader = Reader { bytes, at: 0 };
+    let mut before = None;
+    let mut count = 0;
+    while reader.at < bytes.len() {
+        let start = reader.at;
+        let pair = reader.pair()?;
+        count += usize::from(!pair.name.starts_with(b"_"));
+        if count > KEY_PAIRS_MAX {
+            return Err(KeyError::TooManyPairs { count });
+        }
+        if before >= Some(pair.name) {
+            return Err(not_canonical(start, "a name after the one before"));
+        }
+        before = Some(pair.name);
+        if stands_alone(pair.name) || pair.name == COUNT_NAME.as_bytes() {
+            let whole = start == 0 && reader.at == bytes.len();
+            let path = pair.name == PATH_NAME.as_bytes() && pair.tag == STRING;
+            let of_pair = pair.name.strip_prefix(PAIR_PREFIX.as_bytes());
+            match of_pair {
+                Some([_, ..]) if whole => {}
+                _ if whole && path => check_path(pair.value)?,
+                _ => return Err(KeyError::Reserved),
+            }
+        }
+    }
+    Ok(())
+}
+
+fn check_path(escaped: &[u8]) -> Result<(), KeyError> {
+    if escaped.is_empty() {
+        return Err(KeyError::Empty);
+    }
+    check_name_len(escaped)
+}
+
+fn check_name_len(escaped: &[u8]) -> Result<(), KeyError> {
+    len_above(escaped, NAME_BYTES_MAX).map_or(Ok(()), |len| Err(KeyError::NameTooLong { len }))
+}
+
+/// The pairs of a key that was checked before.
+pub(super) fn pairs(bytes: &[u8]) -> Vec<(String, Value)> {
+    let pairs = RawPair::all(bytes);
+    pairs
+        .map(|pair| (text(&unescaped(pair.name)), pair.decode()))
+        .collect()
+}
+
+struct Reader<'a> {
+    bytes: &'a [u8],
+    at: usize,
+}
+
+/// The names of the types, in the order of their tags.
+const TYPES: [&str; 12] = [
+    "u8", "u16", "u32", "u64", "i8", "i16", "i32", "i64", "f32", "f64", "string", "bytes",
+];
+
+/// The tag of the type with this name.
+pub(crate) fn tag_of(name: &str) -> Option<u8> {
+    let at = TYPES.iter().position(|known| *known == name)?;
+    u8::try_from(at + 1).ok()
+}
+
+impl<'a> Reader<'a> {
+    fn pair(&mut self) -> Result<RawPair<'a>, KeyError> {
+        let start = self.at;
+        let name = self.escaped(true)?;
+        if name.is_empty() {
+            return Err(not_canonical(start, "a name"));
+        }
+        check_name_len(name)?;
+        let tag_at = self.at;
+        let tag = self.fixed(1)?.first().copied().unwrap_or_default();
+        let start = self.at;
+        let value = match tag {
+            F32 => self.float(4)?,
+            F64 => self.float(8)?,
+            STRING | BYTES => self.escaped(tag == STRING)?,
+            _ => self.fixed(width(tag).ok_or(not_canonical(tag_at, "the tag of a type"))?)?,
+        };
+        if len_above(value, VALUE_BYTES_MAX).is_some() {
+            return Err(KeyError::ValueTooLong {
+                len: self.at - start,
+            });
+        }
+        Ok(RawPair { name, tag, value })
+    }
+
+    fn fixed(&mut self, len: usize) -> Result<&'a [u8], KeyError> {
+        let value = self
+            .bytes
+            .get(self.at..self.at + len)
+            .ok_or(not_canonical(self.bytes.len(), "the rest of a pair"))?;
+        self.at += len;
+        Ok(value)
+    }
+
+    /// Reads a float that is neither NaN nor -0, which [`put_pair`] never writes.
+    fn float(&mut self, len: usize) -> Result<&'a [u8], KeyError> {
+        let start = self.at;
+        let value = self.fixed(len)?;
+        let sortable = big_endian(value);
+        let (nan, minus_zero) = if len == 4 {
+            let sortable = u32::try_from(sortable).unwrap_or_default();
+            (number_32(sortable).is_nan(), sortable == !SIGN_32)
+        } else {
+            (number_64(sortable).is_nan(), sortable == !SIGN_64)
+        };
+        if nan || minus_zero {
+            return Err(not_canonical(start, "a number other than -0"));
+        }
+        Ok(value)
+    }
+
+    /// Reads up to the next zero that is not escaped, and leaves that out.
+    fn escaped(&mut self, utf8: bool) -> Result<&'a [u8], KeyError> {
+        let start = self.at;
+        loop {
+            let rest = self.bytes.get(self.at..).unwrap_or_default();
+            let len =
+                first_zero(rest).ok_or(not_canonical(self.bytes.len(), "the zero that ends it"))?;
+            // A zero is a character by itself, so the text on each side must be valid UTF-8 by
+            // itself.
+            let piece = rest.get(..len).unwrap_or_default();
+            if utf8 && !piece.is_ascii() && core::str::from_utf8(piece).is_err() {
+                return Err(not_canonical(self.at, "UTF-8"));
+            }
+            let end = self.at + len;
+            if rest.get(len + 1) == Some(&0xff) {
+                self.at = end + 2;
+            } else {
+                self.at = end + 1;
+                return Ok(self.bytes.get(start..end).unwrap_or_default());
+            }
+        }
+    }
+}
+
+impl RawPair<'_> {
+    pub(crate) fn decode(self) -> Value {
+        let number = big_endian(self.value);
+        match self.tag {
+            U8 => Value::U8(low(number)),
+            U16 => Value::U16(low(number)),
+            U32 => Value::U32(low(number)),
+            U64 => Value::U64(number),
+            I8 => Value::I8(low::<u8>(number).cast_signed() ^ i8::MIN),
+            I16 => Value::I16(low::<u16>(number).cast_signed() ^ i16::MIN),
+            I32 => Value::I32(low::<u32>(number).cast_signed() ^ i32::MIN),
+            I64 => Value::I64(number.cast_signed() ^ i64::MIN),
+            F32 => Value::F32(number_32(low(number))),
+            F64 => Value::F64(number_64(number)),
+            STRING => Value::String(text(&unescaped(self.value))),
+            _ => Value::Bytes(unescaped(self.value)),
+        }
+    }
+}
+
+/// Reads a big-endian number of at most eight bytes.
+fn big_endian(bytes: &[u8]) -> u64 {
+    bytes
+        .iter()
+        .take(8)
+        .fold(0, |number, byte| number << 8 | u64::from(*byte))
+}
+
+fn low<T: TryFrom<u64> + Default>(number: u64) -> T {
+    T::try_from(number).unwrap_or_default()
+}
+
+/// The length of a text without its escapes, if that is above `max`.
+fn len_above(escaped: &[u8], max: usize) -> Option<usize> {
+    let len = || escaped.len() - escaped.iter().filter(|byte| **byte == 0).count();
+    (escaped.len() > max).then(len).filter(|len| *len > max)
+}
+
+fn unescaped(escaped: &[u8]) -> Vec<u8> {
+    let mut out = Vec::with_capacity(escaped.len());
+    let mut bytes = escaped.iter();
+    while let Some(byte) = bytes.next() {
+        out.push(*byte);
+        if *byte == 0 {
+            bytes.next();
+        }
+    }
+    out
+}
+
+fn text(bytes: &[u8]) -> String {
+    String::from_utf8_lossy(bytes).into_owned()
+}
+
+const fn not_canonical(offset: usize, expected: &'static str) -> KeyError {
+    KeyError::NotCanonical { offset, expected }
+}

@@ -1,0 +1,287 @@
+//! Parses the lock patterns of access rules: `*`, `deploy/*`, `deploy/prod`, `{env="prod"}`,
+//! `{env="prod", *}`.
+
+use super::{
+    Doubt, Key, KeyError, KeyKind, LIMITS_NAME, QUEUE_NAME, Value, path_prefix, private_names, text,
+};
+use crate::base::limits::LOCK_PATTERN_BYTES_MAX;
+use crate::base::name_pairs::RawPair;
+use crate::config::{Locks, Reach, Rights, Verb};
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+use bytes::Bytes;
+
+/// The word that stands for a pattern in the manual and in messages.
+const PLACEHOLDER: &str = "LOCKS";
+
+/// Parses a pattern. A `*` at the end stands for the rest of a path, and a single `*` for all
+/// locks. After pairs it stands for any further pairs. A path with another `*` must be in quotes,
+/// and the `*` for its rest follows them.
+///
+/// # Errors
+///
+/// Fails if the pattern names no lock, or has a `*` in another place.
+pub fn locks_named(text: &str) -> Result<Locks, KeyError> {
+    if text == "*" {
+        return Ok(Locks::All);
+    }
+    if text == PLACEHOLDER {
+        let expected = "the locks in place of the word LOCKS, such as deploy/*";
+        return Err(KeyError::Text {
+            offset: 0,
+            expected,
+        });
+    }
+    if let Some(quoted) = text.strip_suffix('*').filter(|_| text.starts_with('"')) {
+        let path = Key::from_text(quoted)?.path().unwrap_or_default();
+        return Ok(Locks::Under(path_prefix(&path).into()));
+    }
+    if let Some(pairs) = before_star(text) {
+        return Ok(Locks::With(Key::from_pair_list(pairs)?.as_bytes().into()));
+    }
+    if text.starts_with(['{', '"']) {
+        return Ok(Locks::One(Key::from_text(text)?.as_bytes().into()));
+    }
+    let path = text.strip_suffix('*');
+    if let Some(offset) = path.unwrap_or(text).find('*') {
+        let expected = "`*` only at the end, or the path in quotes";
+        return Err(KeyError::Text { offset, expected });
+    }
+    Ok(match path {
+        Some(path) => Locks::Under(path_prefix(path).into()),
+        None => Locks::One(Key::from_path(text)?.as_bytes().into()),
+    })
+}
+
+/// Why a valid pattern probably matches none of the locks that its author meant.
+pub fn locks_doubt(text: &str) -> Option<&'static str> {
+    if text.starts_with('{') {
+        return pairs_doubt(text);
+    }
+    if text.starts_with('"') {
+        let doubt = "this permission is for one name that ends with *: for all names that begin so, leave out the quotes";
+        return text.ends_with("*\"").then_some(doubt);
+    }
+    let prefix = text.strip_suffix('*');
+    let path = prefix.unwrap_or(text);
+    let doubt = Key::from_path(path.trim_end_matches([',', ' ']))
+        .ok()?
+        .doubt();
+    Some(match doubt {
+        Some(Doubt::Pairs | Doubt::PlainPairs) => {
+            "this permission is for a path, not for pairs: for pairs, write {repo=web, *}"
+        }
+        Some(doubt @ (Doubt::Control | Doubt::Invisible | Doubt::Escape)) => doubt.text(),
+        _ if path.starts_with(['\'', '\u{2018}', '\u{201c}', '\u{201e}']) => {
+            "this permission is for a name that begins with a quote: leave out the quotes"
+        }
+        _ if path.contains(',') => {
+            "this permission is for one name with a comma in it: give a permission for each name"
+        }
+        _ if path.starts_with('^')
+            || prefix.is_some_and(|path| path.ends_with("/.") || path == ".") =>
+        {
+            "a permission is no regular expression: for all names that begin with tmp/, write tmp/*"
+        }
+        _ if text.ends_with('/') => {
+            "this permission is for one name that ends with a slash: for all names that begin so, add *"
+        }
+        _ => return None,
+    })
+}
+
+fn pairs_doubt(text: &str) -> Option<&'static str> {
+    let before_star = before_star(text);
+    let pairs = Key::from_pair_list(before_star.unwrap_or(text))
+        .ok()?
+        .pairs();
+    pairs.iter().find_map(|(name, value)| match name.as_str() {
+        LIMITS_NAME if !matches!(value, Value::U32(_)) => {
+            Some("no claim has this value of _limits: write its permits with their type, as in {_limits=1u32, *}")
+        }
+        QUEUE_NAME if before_star.is_none() => {
+            Some("this permission is for one channel of the queue: for the whole queue, write {_queue=NAME, *}")
+        }
+        _ => None,
+    })
+}
+
+/// The pairs of `{PAIRS, *}`.
+fn before_star(text: &str) -> Option<&str> {
+    let inside = text.strip_prefix('{')?.trim_end().strip_suffix('}')?;
+    let pairs = inside.trim_end().strip_suffix('*')?;
+    pairs.trim_end().strip_suffix(',')
+}
+
+/// Writes the text that [`locks_named`] parses.
+pub fn locks_text(locks: &Locks) -> String {
+    let key = |bytes: &[u8]| Key::parse(Bytes::copy_from_slice(bytes)).ok();
+    // Bytes that are not a key cannot come from a parsed rule, and match no lock.
+    let odd = |bytes| String::from_utf8_lossy(bytes).into_owned();
+    match locks {
+        Locks::All => "*".into(),
+        Locks::Under(beginning) => {
+            // With an end mark this is the canonical form of a path.
+            let path = key(&[beginning, &[0][..]].concat()).and_then(|key| key.path());
+            path.map_or_else(|| odd(beginning), |path| path_text(&path)) + "*"
+        }
+        Locks::With(pairs) => {
+            let text = key(pairs).map_or_else(|| odd(pairs), |key| key.to_string());
+            String::from(text.strip_suffix('}').unwrap_or(&text)) + ", *}"
+        }
+        Locks::One(one) => key(one).map_or_else(
+            || odd(one),
+            |key| {
+                key.path()
+                    .map_or_else(|| key.to_string(), |path| path_text(&path))
+            },
+        ),
+    }
+}
+
+/// A path in a pattern. It is in quotes if it would mean something else without them, or could
+/// disturb a terminal.
+fn path_text(path: &str) -> String {
+    let needs_quotes = path.starts_with(['{', '"'])
+        || path.contains(|letter: char| letter == '*' || letter.is_control())
+        || path.trim() != path
+        || path == PLACEHOLDER;
+    match needs_quotes {
+        true => text::Quoted(path).to_string(),
+        false => path.into(),
+    }
+}
+
+impl Key {
+    /// Whether this lock has a reserved name that is not for a user whose rights have this `reach`.
+    /// Such names are for admins, and for users with a rule that names them.
+    pub fn is_private_for(&self, user: &str, rights: &Rights, reach: &Reach<'_>) -> bool {
+        private_names(&self.0).any(|name| !reach.names(&self.0, name))
+            && !rights.reach(user, Verb::Admin, None).has_all()
+    }
+
+    /// The narrowest pattern with which a user can take this lock, and keep what it gets.
+    pub(crate) fn narrowest_pattern(&self) -> Locks {
+        // A worker gets the lock of a channel, whose pairs it cannot know, and the next push is for another one.
+        let is_of_queue = matches!(self.kind(), KeyKind::Workers | KeyKind::Channel);
+        if !is_of_queue && self.0.len() <= LOCK_PATTERN_BYTES_MAX {
+            return Locks::One(self.as_bytes().into());
+        }
+        if let Some(mut path) = self.path() {
+            while path_prefix(&path).len() > LOCK_PATTERN_BYTES_MAX {
+                path.pop();
+            }
+            return Locks::Under(path_prefix(&path).into());
+        }
+        let mut named: Vec<&[u8]> = private_names(&self.0).collect();
+        named.push(QUEUE_NAME.as_bytes());
+        let is_needed = |pair: &RawPair<'_>| named.contains(&pair.name);
+        let needed = RawPair::all(&self.0).filter(is_needed).map(RawPair::size);
+        let mut room = LOCK_PATTERN_BYTES_MAX.saturating_sub(needed.sum());
+        let mut pairs = Vec::new();
+        for pair in RawPair::all(&self.0) {
+            if is_needed(&pair) {
+                pair.write(&mut pairs);
+            } else if !is_of_queue && pair.size() <= room {
+                room -= pair.size();
+                pair.write(&mut pairs);
+            }
+        }
+        match pairs.is_empty() {
+            true => Locks::All,
+            false => Locks::With(pairs),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+
+    fn has(pattern: &str, lock: &str) -> bool {
+        let bytes = Key::from_text(lock).unwrap().bytes().clone();
+        locks_named(pattern).unwrap().has(&bytes)
+    }
+
+    #[test]
+    fn a_star_after_pairs_means_any_further_pairs() {
+        let pattern = "{_queue=\"a\", *}";
+        assert!(has(pattern, "{_queue=\"a\"}") && has(pattern, "{A=1u8, _queue=\"a\", b=1u8}"));
+        assert!(!has(pattern, "{_queue=\"ab\"}") && !has(pattern, "a"));
+        assert_eq!(
+            locks_text(&locks_named("{ _queue = \"a\" ,* }").unwrap()),
+            pattern
+        );
+        assert!(!has("{b=1u8, *}", "{_queue=\"a\", b=1u8}"));
+        assert!(!has("{a=\", *\"}", "{a=\", *\", b=1u8}"));
+    }
+
+    #[test]
+    fn a_pattern_that_probably_matches_nothing_is_named() {
+        for slip in [
+            "a/a, a/b",
+            "a,b/*",
+            "home/",
+            "repo=web",
+            "repo=\"web\"",
+            "repo=web, *",
+            "tmp/.*",
+            ".*",
+            "^a*",
+            "{_limits=1, *}",
+            "{_queue=mails}",
+            "\"deploy/*\"",
+            "'deploy'",
+            "a\u{202a}/*",
+            r"a\u200b/*",
+        ] {
+            assert!(
+                locks_named(slip).is_ok() && locks_doubt(slip).is_some(),
+                "{slip}"
+            );
+        }
+        for meant in [
+            "*",
+            "home/*",
+            "a.*",
+            "a",
+            "logs/day=7/*",
+            "\"a,b\"",
+            "{a=b, c=d, *}",
+            "{_limits=1u32, *}",
+            "{_queue=mails, *}",
+        ] {
+            assert!(
+                locks_named(meant).is_ok() && locks_doubt(meant).is_none(),
+                "{meant}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_star_at_the_end_means_the_rest_of_a_path() {
+        assert!(has("deploy/*", "deploy/prod") && has("deploy/*", "deploy/a/b"));
+        assert!(!has("deploy/*", "deploy") && !has("deploy/*", "deployed"));
+        assert!(has("deploy", "deploy") && !has("deploy", "deploy/prod"));
+        assert!(has("*", "{env=\"prod\"}") && !has("e*", "{env=\"prod\"}"));
+        assert!(has("{ env = \"prod\" }", "{env=\"prod\"}"));
+        assert!(has("\"a*\"", "a*") && !has("\"a*\"", "ab"));
+        for bad in ["", "a*b", "a**", "{", "{env=*}", "LOCKS"] {
+            assert!(locks_named(bad).is_err(), "{bad}");
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn what_is_written_is_read(path in "[a-c/*\0\"{é \n]{1,6}|LOCKS", is_one in any::<bool>()) {
+            let locks = match is_one {
+                true => Locks::One(Key::from_path(&path).unwrap().as_bytes().into()),
+                false => Locks::Under(path_prefix(&path).into()),
+            };
+            let text = locks_text(&locks);
+            prop_assert!(!text.contains(char::is_control));
+            prop_assert_eq!(locks_named(text.trim()), Ok(locks));
+        }
+    }
+}

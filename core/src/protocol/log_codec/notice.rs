@@ -1,0 +1,130 @@
+//! Encodes and decodes notes in the log that are not commands.
+
+use super::CodecError;
+use super::field::{LogField, Source};
+use crate::base::ids::{Boot, Fence, NodeId};
+use crate::base::level::Level;
+use alloc::vec::Vec;
+use bytes::Bytes;
+
+/// Encodes the note of a `LeaderStart` entry, which follows its ballot. `fence_floor` is unix
+/// seconds << 20 of the new leader's wall clock. Only the first note in a cluster's life has an
+/// effect (rule 31), and the cluster begins with its `level`.
+pub fn encode_start(fence_floor: Fence, level: Level) -> Bytes {
+    let mut note = Vec::new();
+    fence_floor.put(&mut note);
+    if level > Level::FIRST {
+        level.get().put(&mut note);
+    }
+    note.into()
+}
+
+/// Decodes the bytes that [`encode_start`] wrote, if this program knows their level.
+pub fn decode_start(note: &[u8]) -> Result<(Fence, Level), CodecError> {
+    let (floor, level) = decode_start_note(note)?;
+    Ok((floor, Level::new(level).ok_or(CodecError::Header)?))
+}
+
+/// Like [`decode_start`], with the number of any level.
+pub(crate) fn decode_start_note(note: &[u8]) -> Result<(Fence, u16), CodecError> {
+    let note = Bytes::copy_from_slice(note);
+    let mut from = Source::within(&note, &note);
+    let floor = Fence::take(&mut from)?;
+    if from.end().is_ok() {
+        return Ok((floor, Level::FIRST.get()));
+    }
+    let level = u16::take(&mut from)?;
+    from.end()?;
+    let is_canonical = level > Level::FIRST.get();
+    is_canonical
+        .then_some((floor, level))
+        .ok_or(CodecError::Header)
+}
+
+/// No zone number begins with these bytes. The first release takes a notice for a command without a
+/// valid header, and ignores it.
+const NOTICE: [u8; 5] = [0xff; 5];
+
+/// Encodes `notice` for a log entry.
+pub fn encode_notice(notice: Notice) -> Bytes {
+    let mut encoded = NOTICE.to_vec();
+    match notice {
+        Notice::Knows { node, boot, level } => {
+            0_u8.put(&mut encoded);
+            node.put(&mut encoded);
+            boot.put(&mut encoded);
+            level.put(&mut encoded);
+        }
+        Notice::Rise { level } => {
+            1_u8.put(&mut encoded);
+            level.put(&mut encoded);
+        }
+        Notice::Store { level } => {
+            2_u8.put(&mut encoded);
+            level.put(&mut encoded);
+        }
+        Notice::Stored { node, level } => {
+            3_u8.put(&mut encoded);
+            node.put(&mut encoded);
+            level.put(&mut encoded);
+        }
+    }
+    encoded.into()
+}
+
+/// Decodes the bytes that [`encode_notice`] wrote. `None` if they are anything else.
+pub fn decode_notice(command: &[u8]) -> Option<Notice> {
+    let body = Bytes::copy_from_slice(command.strip_prefix(&NOTICE)?);
+    let mut from = Source::within(&body, &body);
+    let notice = match u8::take(&mut from).ok()? {
+        0 => Notice::Knows {
+            node: LogField::take(&mut from).ok()?,
+            boot: LogField::take(&mut from).ok()?,
+            level: LogField::take(&mut from).ok()?,
+        },
+        1 => Notice::Rise {
+            level: LogField::take(&mut from).ok()?,
+        },
+        2 => Notice::Store {
+            level: LogField::take(&mut from).ok()?,
+        },
+        3 => Notice::Stored {
+            node: LogField::take(&mut from).ok()?,
+            level: LogField::take(&mut from).ok()?,
+        },
+        _ => return None,
+    };
+    from.end().ok().map(|()| notice)
+}
+
+/// A note in the log about levels. It has no answer, and is repeated until the machine shows its
+/// effect.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Notice {
+    /// A server reports that it knows all levels up to this number.
+    Knows {
+        /// The server.
+        node: NodeId,
+        /// The server's start. The next one may have an older version.
+        boot: Boot,
+        /// The number of the highest level, which may be unknown to this program.
+        level: u16,
+    },
+    /// The leader asks all servers to store this level.
+    Store {
+        /// The number of the level.
+        level: u16,
+    },
+    /// A server reports that its superblock has this level.
+    Stored {
+        /// The server.
+        node: NodeId,
+        /// The number of the level.
+        level: u16,
+    },
+    /// The leader raises the level. It applies to all later entries.
+    Rise {
+        /// The number of the new level.
+        level: u16,
+    },
+}

@@ -1,0 +1,158 @@
+//! Rewrites a selector as people type it into the exact grammar: `env=prod,kind==web` becomes
+//! `env="prod" and kind="web"`.
+
+use super::parse::{is_bare, name, within};
+use super::{Selector, SelectorError};
+use crate::protocol::key::{COUNT_NAME, Quoted, Reader, Value, pair_list, write_value};
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::fmt;
+
+pub(super) fn parse(text: &str) -> Result<Selector, SelectorError> {
+    let start = text.trim_start_matches('\u{feff}').trim_start();
+    if start.starts_with('{') {
+        let mut pairs = pair_list(text, None).map_err(|why| within(0, why))?;
+        pairs.sort_by(|(first, _), (second, _)| first.cmp(second));
+        let terms: Vec<String> = pairs.iter().map(equality).collect();
+        return Selector::parse_exact(&terms.join(" and "));
+    }
+    let mut rewriter = Rewriter {
+        text,
+        reader: Reader::typed(text),
+        exact: String::new(),
+        offsets: Vec::new(),
+    };
+    rewriter.rewrite()?;
+    Selector::parse_exact(&rewriter.exact).map_err(|error| rewriter.as_typed(error))
+}
+
+fn equality((name, value): &(String, Value)) -> String {
+    let value = fmt::from_fn(|f| write_value(value, f));
+    format!("{}={value}", exact_name(name))
+}
+
+fn exact_name(name: &str) -> String {
+    match name.chars().all(is_bare) {
+        true => name.into(),
+        false => format!("{}", Quoted(name)),
+    }
+}
+
+/// Copies the words of a selector. It leaves syntax errors in place, for the parser to describe.
+struct Rewriter<'a> {
+    text: &'a str,
+    reader: Reader<'a>,
+    exact: String,
+    /// The end of each word, in `exact` and in `text`.
+    offsets: Vec<(usize, usize)>,
+}
+
+impl Rewriter<'_> {
+    fn rewrite(&mut self) -> Result<(), SelectorError> {
+        self.replace("\u{feff}", "");
+        loop {
+            self.copy_while(|letter| letter == '(' || letter.is_whitespace());
+            self.term()?;
+            self.copy_while(|letter| letter == ')' || letter.is_whitespace());
+            if !self.conjunction() {
+                self.copy_while(|_| true);
+                return Ok(());
+            }
+        }
+    }
+
+    fn term(&mut self) -> Result<(), SelectorError> {
+        let is_letter = |letter: char| is_bare(letter) || letter.is_alphanumeric();
+        let name = match self.reader.word(is_letter, "") {
+            Ok(word) => word.into(),
+            Err(_) => name(&mut self.reader)?,
+        };
+        self.push(&exact_name(&name));
+        self.copy_while(char::is_whitespace);
+        if self.reader.rest().starts_with(':') {
+            let types = self
+                .reader
+                .word(|letter| letter == ':' || is_bare(letter), "");
+            self.push(&types.unwrap_or_default().to_ascii_lowercase());
+            return Ok(());
+        }
+        let is_order = self.reader.rest().starts_with(['<', '>']);
+        let has_sign = self.replace("==", "=") || self.copy_while(|sign| "=!<>".contains(sign));
+        self.copy_while(char::is_whitespace);
+        if name == COUNT_NAME || !has_sign {
+            self.copy_while(is_bare);
+            return Ok(());
+        }
+        self.value(is_order)
+    }
+
+    fn value(&mut self, is_order: bool) -> Result<(), SelectorError> {
+        let offset = self.reader.at();
+        let is_exact = Reader::new(self.reader.rest()).value().is_ok();
+        let value = self.reader.any_value().map_err(|why| within(offset, why))?;
+        let word = self.text.get(offset..self.reader.at()).unwrap_or_default();
+        let wrong = |expected| Err(SelectorError::Text { offset, expected });
+        if is_exact || word == "any" {
+            self.copy_from(offset);
+        } else if word.eq_ignore_ascii_case("any") {
+            return wrong("any in lower case for every value, or text in double quotes");
+        } else if is_order && !word.starts_with(['"', '\'']) && word.contains(char::is_numeric) {
+            // As text, 10GB would be less than 9GB.
+            return wrong(
+                "a number with its type, such as 5u32, or text in double quotes, which is compared letter by letter",
+            );
+        } else {
+            self.push(&format!("{}", fmt::from_fn(|f| write_value(&value, f))));
+        }
+        Ok(())
+    }
+
+    /// Takes `and`, `or` or a comma, if one comes next.
+    fn conjunction(&mut self) -> bool {
+        if self.reader.skip(",") {
+            self.reader.spaces();
+            let is_last = self.reader.rest().is_empty();
+            self.push(if is_last { "" } else { " and " });
+            return !is_last;
+        }
+        let word = self.reader.rest().split(|letter| !is_bare(letter)).next();
+        let word = word.unwrap_or_default();
+        let is_word = |keyword: &&str| keyword.eq_ignore_ascii_case(word);
+        let keyword = ["and", "or"].into_iter().find(is_word);
+        keyword.is_some_and(|keyword| self.replace(word, keyword))
+    }
+
+    fn replace(&mut self, typed: &str, exact: &str) -> bool {
+        self.reader.skip(typed).then(|| self.push(exact)).is_some()
+    }
+
+    /// Returns whether there was such a character.
+    fn copy_while(&mut self, is_copied: fn(char) -> bool) -> bool {
+        let word = self.reader.word(is_copied, "");
+        word.map(|word| self.push(word)).is_ok()
+    }
+
+    fn copy_from(&mut self, start: usize) {
+        self.push(self.text.get(start..self.reader.at()).unwrap_or_default());
+    }
+
+    fn push(&mut self, word: &str) {
+        self.exact.push_str(word);
+        self.offsets.push((self.exact.len(), self.reader.at()));
+    }
+
+    /// The same error, with its offset in the text that was typed.
+    fn as_typed(&self, mut error: SelectorError) -> SelectorError {
+        if let SelectorError::TooDeep { offset }
+        | SelectorError::TooManyTerms { offset }
+        | SelectorError::Text { offset, .. }
+        | SelectorError::Key { offset, .. } = &mut error
+        {
+            let before = self.offsets.iter().rfind(|(exact, _)| exact <= offset);
+            let (exact, typed) = before.copied().unwrap_or_default();
+            *offset = self.text.len().min(typed + (*offset - exact));
+        }
+        error
+    }
+}

@@ -1,0 +1,396 @@
+//! Lists of limits, of work queues and of their items.
+
+use super::page_search::{List, Rank};
+use super::{
+    ItemState, ItemView, LimitView, Order, Progress, QueueView, ROW_BYTES, Reader, Selector, terms,
+};
+use crate::base::hash::hash64;
+use crate::base::ids::{ItemId, ZoneId};
+use crate::base::limits::PAGE_MAX;
+use crate::base::time::ClusterTime;
+use crate::config::Reach;
+use crate::machine::limit::{Limit, LimitUse};
+use crate::machine::work_queue::Item;
+use crate::machine::{Machine, ReadBudget};
+use crate::protocol::answer::Refusal;
+use crate::protocol::key::{ITEM_NAME, Key, LIMIT_NAME, Value, text_in};
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::ops::Bound::{Excluded, Included, Unbounded};
+use core::task::{Poll, ready};
+
+/// Selects the rows of a list, their order and the page.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Paging {
+    /// Only rows whose pairs this selector matches.
+    pub selector: Option<Selector>,
+    /// The order of the rows. By default limits and queues are sorted by name, and items by age.
+    pub order: Order,
+    /// Only rows after the one with this cursor.
+    pub after: Option<Key>,
+    /// The most rows on the page.
+    pub limit: usize,
+}
+
+impl Default for Paging {
+    fn default() -> Self {
+        Self {
+            selector: None,
+            order: Order::default(),
+            after: None,
+            limit: PAGE_MAX,
+        }
+    }
+}
+
+/// A page of a list.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct RowPage<T> {
+    /// The rows, in the order of the list.
+    pub rows: Vec<T>,
+    /// Whether more rows follow.
+    pub more: bool,
+}
+
+/// Selects limits and overrides. Their pairs are those of the group, and the name as `_limit`.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub struct LimitQuery {
+    /// Only this limit with its overrides, or this override as `LIMIT/OVERRIDE`.
+    pub name: Option<String>,
+    /// Only the limits that apply to a claim with these pairs, all on one page.
+    pub pairs: Option<Key>,
+    /// The page.
+    pub paging: Paging,
+}
+
+/// Selects items. Their pairs are those of their channel.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct ItemQuery {
+    /// The queue, as the key of any of its channels.
+    pub queue: Key,
+    /// Only items in this state.
+    pub state: Option<ItemState>,
+    /// The page.
+    pub paging: Paging,
+}
+
+impl Paging {
+    fn selects(&self, pairs: &Key, budget: &mut ReadBudget) -> bool {
+        let selector = self.selector.as_ref();
+        budget.count_passes(pairs.as_bytes(), 1 + terms(selector));
+        selector.is_none_or(|selector| selector.matches(pairs.as_bytes()))
+    }
+
+    /// Appends the rank of a row with these pairs. Its `name` decides if the order does not.
+    fn write_rank(&self, pairs: &Key, name: impl IntoIterator<Item = u8>, rank: &mut Rank) {
+        if !self.order.is_of_keys() {
+            self.order.write_rank(pairs.as_bytes(), 0, rank);
+        }
+        rank.extend(name);
+    }
+
+    fn rank(&self, pairs: &Key, name: impl IntoIterator<Item = u8>) -> Rank {
+        let mut rank = Rank::new();
+        self.write_rank(pairs, name, &mut rank);
+        rank
+    }
+
+    /// The cursor, if the index can be read from there on.
+    fn indexed_after(&self) -> Option<&Key> {
+        self.after.as_ref().filter(|_| self.order.is_of_keys())
+    }
+}
+
+/// Lists the limits of a zone. A reader who may not see all locks sees no holders.
+pub fn limits(
+    machine: &Machine,
+    zone: ZoneId,
+    query: &LimitQuery,
+    sight: &Reach<'_>,
+) -> Result<RowPage<LimitView>, Refusal> {
+    let reader = Reader::new(machine, zone, sight, machine.stamp());
+    Progress::at_once(|progress, budget| reader.limits(query, progress, budget))
+}
+
+/// Lists the items of a queue whose channels the reader may see.
+pub fn items(
+    machine: &Machine,
+    (zone, query): (ZoneId, &ItemQuery),
+    sight: &Reach<'_>,
+    now: ClusterTime,
+) -> RowPage<ItemView> {
+    let reader = Reader::new(machine, zone, sight, now);
+    Progress::at_once(|progress, budget| reader.items(query, progress, budget))
+}
+
+impl Reader<'_> {
+    /// Continues [`limits`].
+    pub(crate) fn limits(
+        self,
+        query: &LimitQuery,
+        progress: &mut Progress,
+        budget: &mut ReadBudget,
+    ) -> Poll<Result<RowPage<LimitView>, Refusal>> {
+        let (machine, zone, name) = (self.machine, self.zone, query.name.as_deref());
+        if let Some(pairs) = &query.pairs {
+            let mut rows = machine.limits_of(zone, pairs)?;
+            for row in &mut rows {
+                budget.count_row(Limits::len_of(row) * (1 + row.holders.len()));
+                row.holders.retain(|_| self.sight.has_all());
+            }
+            return Poll::Ready(Ok(RowPage { rows, more: false }));
+        }
+        if name.is_some_and(|name| machine.find_limit(zone, name).is_none()) {
+            return Poll::Ready(Err(Refusal::NoSuchLimit));
+        }
+        let (count, more) = match &mut progress.limits {
+            Some(counting) => counting,
+            none => {
+                let mut list = Limits {
+                    reader: self,
+                    query,
+                };
+                let page = ready!(progress.by_name.resume(&mut list, budget));
+                none.insert((LimitUse::new(zone, page.rows, name), page.more))
+            }
+        };
+        let rows = ready!(count.resume(machine, budget));
+        Poll::Ready(Ok(RowPage { rows, more: *more }))
+    }
+
+    /// Continues [`items`].
+    pub(crate) fn items(
+        self,
+        query: &ItemQuery,
+        progress: &mut Progress,
+        budget: &mut ReadBudget,
+    ) -> Poll<RowPage<ItemView>> {
+        let mut list = Items {
+            reader: self,
+            query,
+        };
+        progress.by_number.resume(&mut list, budget)
+    }
+
+    /// Continues to list the work queues that the reader may see. Their only pair is `_queue`.
+    pub(crate) fn queues(
+        self,
+        paging: &Paging,
+        progress: &mut Progress,
+        budget: &mut ReadBudget,
+    ) -> Poll<RowPage<QueueView>> {
+        let mut list = Queues {
+            reader: self,
+            paging,
+        };
+        progress.by_name.resume(&mut list, budget)
+    }
+}
+
+struct Limits<'a> {
+    reader: Reader<'a>,
+    query: &'a LimitQuery,
+}
+
+impl<'a> List for Limits<'a> {
+    type Name = String;
+    type Row = &'a Limit;
+    type View = LimitView;
+
+    fn paging(&self) -> Option<&Paging> {
+        Some(&self.query.paging)
+    }
+
+    fn start(&self) -> Option<Rank> {
+        let paging = &self.query.paging;
+        let after = paging.after.as_ref()?;
+        let name = text_in(after.as_bytes(), LIMIT_NAME);
+        Some(paging.rank(after, Limit::sort_bytes(name)))
+    }
+
+    fn rows(&self, visited: Option<&String>) -> impl Iterator<Item = &'a Limit> + use<'a> {
+        let (reader, query) = (self.reader, self.query);
+        let name = query.name.as_deref();
+        let after = query.paging.indexed_after();
+        let after = after.map(|key| text_in(key.as_bytes(), LIMIT_NAME));
+        let after = visited.map(String::as_str).or(after).filter(|after| {
+            name.is_none_or(|name| Limit::sort_bytes(after).ge(Limit::sort_bytes(name)))
+        });
+        let from = after.map_or(name.map_or(Unbounded, Included), Excluded);
+        let all = reader.machine.limits_from(reader.zone, from);
+        all.take_while(move |it| {
+            name.is_none_or(|name| *it.name == *name || it.overrides() == Some(name))
+        })
+    }
+
+    fn name(limit: &Self::Row) -> String {
+        String::from(&*limit.name)
+    }
+
+    fn find(&self, name: &String) -> Option<Self::Row> {
+        self.reader.machine.find_limit(self.reader.zone, name)
+    }
+
+    fn write_rank(&self, limit: &Self::Row, rank: &mut Rank, budget: &mut ReadBudget) {
+        let (paging, pairs) = (&self.query.paging, limit.list_key());
+        budget.count_passes(pairs.as_bytes(), paging.order.passes());
+        paging.write_rank(&pairs, Limit::sort_bytes(&limit.name), rank);
+    }
+
+    fn selects(&mut self, limit: &Self::Row, budget: &mut ReadBudget) -> Poll<bool> {
+        Poll::Ready(self.query.paging.selects(&limit.list_key(), budget))
+    }
+
+    /// A limit may be removed, and set again with another group.
+    fn fingerprint(&self, limit: &Self::Row) -> u64 {
+        hash64(limit.list_key().as_bytes())
+    }
+
+    fn view(&self, limit: &Self::Row) -> Option<LimitView> {
+        Some(LimitView::unused(limit))
+    }
+
+    fn len_of(view: &LimitView) -> usize {
+        ROW_BYTES + view.cursor().as_bytes().len()
+    }
+}
+
+struct Items<'a> {
+    reader: Reader<'a>,
+    query: &'a ItemQuery,
+}
+
+/// The channel and the number in the cursor of an item.
+fn item_of(cursor: &Key) -> Option<(Key, u64)> {
+    let Value::U64(id) = cursor.value(ITEM_NAME)? else {
+        return None;
+    };
+    Some((cursor.without(ITEM_NAME)?, id))
+}
+
+impl Items<'_> {
+    fn has_state(&self, item: &Item) -> bool {
+        self.query.state.is_none_or(|state| state == item.state)
+    }
+}
+
+impl<'a> List for Items<'a> {
+    type Name = u64;
+    type Row = &'a Item;
+    type View = ItemView;
+
+    fn paging(&self) -> Option<&Paging> {
+        Some(&self.query.paging)
+    }
+
+    fn start(&self) -> Option<Rank> {
+        let paging = &self.query.paging;
+        let (channel, id) = item_of(paging.after.as_ref()?)?;
+        Some(paging.rank(&channel, id.to_be_bytes()))
+    }
+
+    fn rows(&self, visited: Option<&u64>) -> impl Iterator<Item = &'a Item> + use<'a> {
+        let (reader, query) = (self.reader, self.query);
+        let after = query.paging.indexed_after().and_then(item_of);
+        let after = visited.copied().or(after.map(|(_, id)| id));
+        let from = after.map_or(Unbounded, |id| Excluded(ItemId::new(id)));
+        let queue = (reader.zone, query.queue.queue());
+        reader.machine.items_from(queue, from)
+    }
+
+    fn name(item: &Self::Row) -> u64 {
+        item.id.get()
+    }
+
+    fn find(&self, id: &u64) -> Option<Self::Row> {
+        let reader = self.reader;
+        reader.machine.item_numbered(reader.zone, ItemId::new(*id))
+    }
+
+    fn write_rank(&self, item: &Self::Row, rank: &mut Rank, budget: &mut ReadBudget) {
+        let paging = &self.query.paging;
+        budget.count_passes(item.channel.as_bytes(), paging.order.passes());
+        paging.write_rank(&item.channel, item.id.get().to_be_bytes(), rank);
+    }
+
+    fn selects(&mut self, item: &Self::Row, budget: &mut ReadBudget) -> Poll<bool> {
+        Poll::Ready(
+            self.has_state(item)
+                && self.reader.sees(item.channel.as_bytes(), budget)
+                && self.query.paging.selects(&item.channel, budget),
+        )
+    }
+
+    fn fingerprint(&self, item: &Self::Row) -> u64 {
+        self.has_state(item).into()
+    }
+
+    fn view(&self, item: &Self::Row) -> Option<ItemView> {
+        Some(self.reader.machine.item_view(item, self.reader.now))
+    }
+
+    fn len_of(view: &ItemView) -> usize {
+        let failure = view.last_failure.as_ref();
+        let failure = failure.map_or(0, |it| it.worker.len() + it.reason.len());
+        ROW_BYTES + view.channel.as_bytes().len() + view.data.len() + view.holder.len() + failure
+    }
+}
+
+struct Queues<'a> {
+    reader: Reader<'a>,
+    paging: &'a Paging,
+}
+
+impl<'a> List for Queues<'a> {
+    type Name = String;
+    /// The pairs of the queue.
+    type Row = Key;
+    type View = QueueView;
+
+    fn paging(&self) -> Option<&Paging> {
+        Some(self.paging)
+    }
+
+    fn start(&self) -> Option<Rank> {
+        let after = self.paging.after.as_ref()?;
+        Some(self.paging.rank(after, after.queue().bytes()))
+    }
+
+    fn rows(&self, visited: Option<&String>) -> impl Iterator<Item = Key> + use<'a> {
+        let after = self.paging.indexed_after().map(Key::queue);
+        let after = visited.map(String::as_str).or(after);
+        let (reader, from) = (self.reader, after.map_or(Unbounded, Excluded));
+        let names = reader.machine.queue_names(reader.zone, from);
+        names.map(QueueView::pairs_of)
+    }
+
+    fn name(pairs: &Key) -> String {
+        pairs.queue().into()
+    }
+
+    fn find(&self, name: &String) -> Option<Key> {
+        Some(QueueView::pairs_of(name))
+    }
+
+    fn write_rank(&self, pairs: &Key, rank: &mut Rank, budget: &mut ReadBudget) {
+        budget.count_passes(pairs.as_bytes(), self.paging.order.passes());
+        self.paging.write_rank(pairs, pairs.queue().bytes(), rank);
+    }
+
+    fn selects(&mut self, pairs: &Key, budget: &mut ReadBudget) -> Poll<bool> {
+        let is_seen = self.reader.sees(pairs.as_bytes(), budget);
+        Poll::Ready(is_seen && self.paging.selects(pairs, budget))
+    }
+
+    fn view(&self, pairs: &Key) -> Option<QueueView> {
+        let (reader, name) = (self.reader, pairs.queue());
+        reader.machine.work_queue(reader.zone, name, reader.now)
+    }
+
+    fn len_of(view: &QueueView) -> usize {
+        ROW_BYTES + view.name.len()
+    }
+}
+
+#[cfg(test)]
+mod tests;

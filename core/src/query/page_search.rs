@@ -1,0 +1,184 @@
+//! Finds the rows of one page, in slices.
+//!
+//! A search visits the rows in the order of their index, and remembers the names of the best ones.
+//! Between slices it holds no reference into the state, which may change in any way. At the end it
+//! builds all rows at once, so they show one state. A row that is selected all the time is never
+//! missed. If the list has the order of the index, the search ends when the page is full.
+
+use super::{PAGE_BYTES, Paging, RowPage, page};
+use crate::base::limits::PAGE_MAX;
+use crate::machine::ReadBudget;
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+use core::task::{Poll, ready};
+
+/// The most bytes of ranks that a search remembers. They are more than those of a full page.
+const RANK_BYTES_MAX: usize = 4 * PAGE_BYTES;
+
+/// Bytes that sort in the order of a list. No two rows have the same.
+pub(super) type Rank = Vec<u8>;
+
+/// The rows of one query, in the present state.
+pub(super) trait List {
+    /// What a row is found by in its index.
+    type Name;
+    type Row;
+    type View;
+
+    /// The limit and the order, if the query has them in this form.
+    fn paging(&self) -> Option<&Paging> {
+        None
+    }
+
+    /// The most rows on the page.
+    fn limit(&self) -> usize {
+        let limit = self.paging().map_or(PAGE_MAX, |paging| paging.limit);
+        limit.clamp(1, PAGE_MAX)
+    }
+
+    /// Whether the list has the order of its index.
+    fn is_in_index_order(&self) -> bool {
+        self.paging().is_none_or(|paging| paging.order.is_of_keys())
+    }
+
+    /// The rank after which the page begins, unless [`Self::rows`] always begins there.
+    fn start(&self) -> Option<Rank> {
+        None
+    }
+
+    /// The rows that may be on the page, in the order of the index, after the one that was `visited`.
+    fn rows(&self, visited: Option<&Self::Name>) -> impl Iterator<Item = Self::Row> + use<Self>;
+
+    fn name(row: &Self::Row) -> Self::Name;
+
+    /// The row with this name. If it has gone, this or [`Self::view`] returns `None`.
+    fn find(&self, name: &Self::Name) -> Option<Self::Row>;
+
+    /// Appends the rank of a row.
+    fn write_rank(&self, row: &Self::Row, rank: &mut Rank, budget: &mut ReadBudget);
+
+    /// Whether the query selects a row. After `Pending` it is asked again. A list with fingerprints
+    /// returns that only for a row that it selects.
+    fn selects(&mut self, row: &Self::Row, budget: &mut ReadBudget) -> Poll<bool>;
+
+    /// A number that changes if a row's rank or selection may have changed.
+    fn fingerprint(&self, _row: &Self::Row) -> u64 {
+        0
+    }
+
+    fn view(&self, row: &Self::Row) -> Option<Self::View>;
+
+    /// The size of a row's texts.
+    fn len_of(view: &Self::View) -> usize;
+}
+
+/// How far the search for a page has come.
+#[derive(Debug, Default)]
+pub(super) struct Selection<N> {
+    /// The rank after which the page begins. It is fixed in the first slice.
+    start: Option<Rank>,
+    /// The lowest rank for which the page has no room.
+    end: Option<Rank>,
+    visited: Option<N>,
+    /// The names and fingerprints of the selected rows between `start` and `end`.
+    best: BTreeMap<Rank, (N, u64)>,
+    rank_bytes: usize,
+}
+
+impl<N: Default> Selection<N> {
+    /// Continues the search, and builds the page at its end.
+    pub(super) fn resume<L: List<Name = N>>(
+        &mut self,
+        list: &mut L,
+        budget: &mut ReadBudget,
+    ) -> Poll<RowPage<L::View>> {
+        if self.start.is_none() {
+            self.start = list.start();
+        }
+        ready!(self.search(list, budget));
+        let last = self.best.last_key_value().map(|(rank, _)| rank.clone());
+        let rows = self.present_rows(list, budget);
+        let views = rows.values().filter_map(|row| list.view(row));
+        let (rows, has_rest) = page(list.limit(), views, L::len_of, budget);
+        if rows.is_empty() && self.end.is_some() && last.is_some() {
+            // All rows have gone meanwhile. A client needs one to ask for the next page.
+            *self = Self {
+                start: last,
+                ..Self::default()
+            };
+            return Poll::Pending;
+        }
+        let more = has_rest || self.end.is_some();
+        Poll::Ready(RowPage { rows, more })
+    }
+
+    fn search<L: List<Name = N>>(&mut self, list: &mut L, budget: &mut ReadBudget) -> Poll<()> {
+        let (mut rank, mut last) = (Rank::new(), None);
+        for row in list.rows(self.visited.as_ref()) {
+            budget.count_record();
+            rank.clear();
+            list.write_rank(&row, &mut rank, budget);
+            let is_selected = match self.has_room_for(&rank) {
+                true => list.selects(&row, budget),
+                false => Poll::Ready(false),
+            };
+            if is_selected == Poll::Ready(true) {
+                budget.count_record();
+                let found = (L::name(&row), list.fingerprint(&row));
+                self.add(rank.clone(), found, list.limit());
+                if self.end.is_some() && list.is_in_index_order() {
+                    break;
+                }
+            }
+            if is_selected != Poll::Ready(true) || !list.is_in_index_order() {
+                budget.count_passed();
+            }
+            if is_selected.is_ready() {
+                last = Some(row);
+            }
+            if is_selected.is_pending() || budget.poll().is_pending() {
+                self.visited = last.as_ref().map(L::name).or(self.visited.take());
+                return Poll::Pending;
+            }
+        }
+        Poll::Ready(())
+    }
+
+    fn has_room_for(&self, rank: &Rank) -> bool {
+        self.start.as_ref().is_none_or(|start| rank > start)
+            && self.end.as_ref().is_none_or(|end| rank < end)
+    }
+
+    fn add(&mut self, rank: Rank, found: (N, u64), limit: usize) {
+        self.rank_bytes += rank.len();
+        self.best.insert(rank, found);
+        while (self.best.len() > limit || self.rank_bytes > RANK_BYTES_MAX)
+            && let Some((rank, _)) = self.best.pop_last()
+        {
+            self.rank_bytes -= rank.len();
+            self.end = Some(rank);
+        }
+    }
+
+    /// Takes the best rows that still belong on the page, by their present ranks.
+    fn present_rows<L: List<Name = N>>(
+        &mut self,
+        list: &mut L,
+        budget: &mut ReadBudget,
+    ) -> BTreeMap<Rank, L::Row> {
+        let best = core::mem::take(&mut self.best).into_iter();
+        let present = best.filter_map(|(mut rank, (name, fingerprint))| {
+            budget.count_record();
+            let row = list.find(&name)?;
+            if list.fingerprint(&row) == fingerprint {
+                return Some((rank, row));
+            }
+            rank.clear();
+            list.write_rank(&row, &mut rank, budget);
+            let stays =
+                self.has_room_for(&rank) && list.selects(&row, budget) != Poll::Ready(false);
+            stays.then_some((rank, row))
+        });
+        present.collect()
+    }
+}

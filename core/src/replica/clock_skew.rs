@@ -1,0 +1,152 @@
+//! Watches the clocks of all servers, and raises an alarm about one that is wrong (rule 20).
+//!
+//! A wrong clock is outvoted before it moves agreed time, so no request is refused because of it.
+//! But its server suspects leaders too soon or too late, and a second wrong clock could not be
+//! outvoted. With two clocks no server is named, since either may be wrong.
+
+use crate::base::ids::NodeId;
+use crate::base::time::HostTime;
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::vec::Vec;
+use core::time::Duration;
+
+/// How long the clocks are watched before they are compared.
+const WATCH: Duration = Duration::from_secs(10);
+/// The minimum time between the two compared rounds. In less time no clock can gain or lose enough.
+const WATCHED: Duration = Duration::from_secs(8);
+/// Of the rounds within this time of the start, and of the end, the one with the most answers is
+/// compared.
+const EDGE: Duration = Duration::from_secs(1);
+/// A clock that gained or lost this much more than the median in that time is wrong. This is 5 %. A
+/// busy network alone shifts the measurement by 0.5 %.
+const OFF_MS: i64 = 500;
+/// An answer that took longer than this is ignored, because it is uncertain when the clock was
+/// read.
+const UNSURE: Duration = Duration::from_millis(100);
+/// The maximum number of rounds whose answers may still come.
+const OPEN_MAX: usize = 8;
+
+/// What the clocks showed in one round of pings.
+#[derive(Clone, Debug)]
+struct ClockSample {
+    number: u64,
+    asked: HostTime,
+    shown: BTreeMap<NodeId, u64>,
+}
+
+/// Clocks observed since `since`. All clocks are compared between the same two rounds, because this
+/// server's own clock, which measures the time between them, may be the wrong one.
+#[derive(Clone, Debug, Default)]
+pub(super) struct ClockWatch {
+    since: HostTime,
+    first: Option<ClockSample>,
+    last: Option<ClockSample>,
+    open: VecDeque<ClockSample>,
+    /// Servers that restarted, so their clocks started again.
+    restarted: BTreeSet<NodeId>,
+}
+
+impl ClockWatch {
+    pub(super) fn new(now: HostTime) -> Self {
+        Self {
+            since: now,
+            ..Self::default()
+        }
+    }
+
+    /// Takes the answer `clock_ns` of `node` to the round `number`, which was sent at `asked`. The
+    /// answer arrived at `now`.
+    pub(super) fn hear(
+        &mut self,
+        node: NodeId,
+        clock_ns: u64,
+        (number, asked): (u64, HostTime),
+        now: HostTime,
+    ) {
+        if now.since(asked) > UNSURE {
+            return;
+        }
+        self.close(|round| now.since(round.asked) > UNSURE);
+        if self.open.back().is_none_or(|last| last.number < number) {
+            self.close(|_| false);
+            let shown = BTreeMap::new();
+            self.open.push_back(ClockSample {
+                number,
+                asked,
+                shown,
+            });
+        }
+        let mut open = self.open.iter_mut();
+        if let Some(round) = open.find(|round| round.number == number) {
+            round.shown.insert(node, clock_ns);
+        }
+    }
+
+    /// Leaves a restarted server's clock out of the current comparison.
+    pub(super) fn forget(&mut self, node: NodeId) {
+        self.restarted.insert(node);
+    }
+
+    /// Closes the oldest open rounds that are `over`, or that are too many. A round is kept if it
+    /// is the best first or last one to compare.
+    fn close(&mut self, over: impl Fn(&ClockSample) -> bool) {
+        while let Some(round) = self.open.pop_front() {
+            if !over(&round) && self.open.len() + 1 < OPEN_MAX {
+                self.open.push_front(round);
+                return;
+            }
+            let is_early = round.asked.since(self.since) <= EDGE;
+            let begins = |first: &ClockSample| is_early && round.shown.len() > first.shown.len();
+            let ends = |last: &ClockSample| {
+                round.shown.len() >= last.shown.len() || round.asked.since(last.asked) > EDGE
+            };
+            if self.first.as_ref().is_none_or(begins) {
+                self.first = Some(round);
+            } else if self.last.as_ref().is_none_or(ends) {
+                self.last = Some(round);
+            }
+        }
+    }
+
+    /// Names each server whose clock is wrong, with the milliseconds that it gained on the others
+    /// (negative if it lost). With fewer than three clocks it names none, since it cannot tell
+    /// which one is wrong.
+    pub(super) fn judge(&mut self, me: NodeId, now: HostTime) -> Vec<(NodeId, i64)> {
+        if now.since(self.since) < WATCH {
+            return Vec::new();
+        }
+        self.close(|_| true);
+        let watch = core::mem::replace(self, Self::new(now));
+        let (Some(first), Some(last)) = (watch.first, watch.last) else {
+            return Vec::new();
+        };
+        let here = last.asked.since(first.asked);
+        if here < WATCHED {
+            return Vec::new();
+        }
+        let both = first.shown.iter().filter_map(|(node, before)| {
+            let after = last.shown.get(node)?;
+            let there = Duration::from_nanos(after.saturating_sub(*before));
+            Some((millis(there).saturating_sub(millis(here)), *node))
+        });
+        let mut gains: Vec<(i64, NodeId)> = both
+            .filter(|(_, node)| !watch.restarted.contains(node))
+            .collect();
+        gains.push((0, me));
+        gains.sort_unstable();
+        if gains.len() < 3 {
+            return Vec::new();
+        }
+        let median = gains.get((gains.len() - 1) / 2);
+        let median = median.map_or(0, |(gain, _)| *gain);
+        let off = gains.iter().map(|(gain, node)| (*node, gain - median));
+        off.filter(|(_, gain)| gain.abs() > OFF_MS).collect()
+    }
+}
+
+fn millis(time: Duration) -> i64 {
+    i64::try_from(time.as_millis()).unwrap_or(i64::MAX)
+}
+
+#[cfg(test)]
+mod tests;

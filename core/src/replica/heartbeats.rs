@@ -1,0 +1,191 @@
+//! Pings and their answers. One mechanism serves failure detection, the confirmation of reads, and
+//! agreed time.
+
+use super::fitness::Fitness;
+use super::message::{Beat, Message};
+use super::quorum::reached;
+use super::{Effect, Replica, Role};
+use crate::base::ids::{Ballot, Boot, NodeId, Slot};
+use crate::base::limits::PING_INTERVAL;
+use crate::base::time::HostTime;
+use alloc::collections::VecDeque;
+use alloc::vec::Vec;
+
+/// How many rounds are remembered with their sending time. Answers to older ones confirm nothing.
+const REMEMBERED: usize = 64;
+
+/// The answer to a ping.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Pong {
+    pub(super) round: u64,
+    pub(super) promised: Ballot,
+    pub(super) beat: Beat,
+    pub(super) decided: Slot,
+    pub(super) clock_ns: u64,
+    pub(super) fitness: Fitness,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Rounds {
+    round: u64,
+    sent: VecDeque<(u64, HostTime)>,
+    next_at: HostTime,
+}
+
+impl Rounds {
+    /// Starts counting at a number that no other start of this server uses, so that a late answer
+    /// to an earlier start confirms nothing.
+    pub(super) fn new(boot: Boot, now: HostTime) -> Self {
+        Self {
+            round: boot.first_query_number(),
+            sent: VecDeque::new(),
+            next_at: now,
+        }
+    }
+
+    pub(super) fn due(&self, now: HostTime) -> bool {
+        now >= self.next_at
+    }
+
+    pub(super) const fn next_at(&self) -> HostTime {
+        self.next_at
+    }
+
+    /// The number of the last round sent.
+    pub(super) const fn round(&self) -> u64 {
+        self.round
+    }
+
+    fn start(&mut self, now: HostTime) {
+        self.round += 1;
+        self.sent.push_back((self.round, now));
+        if self.sent.len() > REMEMBERED {
+            self.sent.pop_front();
+        }
+        self.next_at = now.plus(PING_INTERVAL);
+    }
+
+    fn sent_at(&self, round: u64) -> Option<HostTime> {
+        self.sent
+            .iter()
+            .rev()
+            .find(|(sent, _)| *sent == round)
+            .map(|(_, at)| *at)
+    }
+}
+
+impl Replica {
+    pub(super) fn start_round(&mut self, out: &mut Vec<Effect>) {
+        self.rounds.start(self.now);
+        self.raise_beat();
+        for peer in self.config.peers() {
+            self.ping(peer, out);
+        }
+        self.ask_promises(out);
+        self.tell_outranked(out);
+        self.confirm_rounds(out);
+    }
+
+    pub(super) fn ping(&self, to: NodeId, out: &mut Vec<Effect>) {
+        let message = Message::Ping {
+            round: self.rounds.round(),
+            beat: self.election.freshest(),
+            decided: self.commit(),
+            mark: self.config.shared().mark(),
+            digest: self.digest,
+        };
+        out.push(Effect::send(to, message));
+    }
+
+    pub(super) fn on_ping(
+        &mut self,
+        from: NodeId,
+        round: u64,
+        beat: Beat,
+        decided: Slot,
+        out: &mut Vec<Effect>,
+    ) {
+        self.note_beat(beat, out);
+        self.catchup.learn(from, decided);
+        let message = Message::Pong {
+            round,
+            promised: self.acceptor.promised(),
+            beat: self.election.freshest(),
+            decided: self
+                .durable_slot
+                .upto(self.log.decided(), self.records, self.durable),
+            clock_ns: self.now.as_nanos(),
+            fitness: self.fitness(),
+        };
+        out.push(Effect::send(from, message));
+    }
+
+    pub(super) fn on_pong(&mut self, from: NodeId, pong: &Pong, out: &mut Vec<Effect>) {
+        if pong.round > self.rounds.round() {
+            return; // answers no ping of this start
+        }
+        self.note_beat(pong.beat, out);
+        self.acceptor.see(pong.promised);
+        self.catchup.learn(from, pong.decided);
+        let now = self.now;
+
+        let was_silent = self.peers.get(&from).is_some_and(|peer| !self.hears(peer));
+        if was_silent && self.leader() == Some(from) {
+            // What was sent to the leader meanwhile is lost, and the pause between retries has
+            // grown. This makes the node retry at once.
+            let leader = Some(from);
+            out.push(Effect::Following { leader });
+        }
+        let Some(peer) = self.peers.get_mut(&from) else {
+            return;
+        };
+        peer.heard_at = Some(now);
+        peer.decided = peer.decided.max(pong.decided);
+        if let Role::Preparing(preparing) = &mut self.role
+            && pong.promised > peer.promised
+        {
+            preparing.on_promise_begun(pong.promised, now);
+        }
+        peer.promised = peer.promised.max(pong.promised);
+        peer.fitness = pong.fitness;
+        let Role::Leading(leading) = &mut self.role else {
+            return;
+        };
+        leading.hear_promise(pong.promised, now);
+        let (ballot, first_round) = (leading.ballot(), leading.first_round());
+        // A voter that promised a higher ballot, durably or not, no longer confirms this leader.
+        if pong.promised <= ballot && pong.round >= first_round && pong.round > peer.confirmed {
+            peer.confirmed = pong.round;
+            if let Some(asked) = self.rounds.sent_at(pong.round) {
+                let round = (pong.round, asked);
+                leading.clocks.hear(from, pong.clock_ns, round, now);
+                if self.config.votes(from) {
+                    leading.clock.hear(from, pong.clock_ns, asked, now);
+                }
+            }
+            self.confirm_rounds(out);
+            self.resend_if_stalled(from);
+        }
+    }
+
+    /// Confirms the latest round that a quorum has answered. An answer to a later round counts too,
+    /// since it was given after the earlier one began.
+    fn confirm_rounds(&mut self, out: &mut Vec<Effect>) {
+        let Role::Leading(leading) = &mut self.role else {
+            return;
+        };
+        let peers = self.peers.iter();
+        let voters = peers.filter(|(node, _)| self.config.votes(**node));
+        let mut answered: Vec<u64> = voters.map(|(_, peer)| peer.confirmed).collect();
+        answered.push(self.rounds.round());
+        let confirmed = reached(&mut answered, self.config.quorum());
+        if confirmed < leading.first_round() || confirmed <= leading.confirmed_round() {
+            return;
+        }
+        if let Some(sent) = self.rounds.sent_at(confirmed) {
+            leading.confirm(confirmed, sent, self.now);
+            self.release_reads(confirmed, out);
+            self.tell_leader(out);
+        }
+    }
+}

@@ -1,0 +1,181 @@
+//! Agreed time, as a leader advances it (rules 19 to 21).
+//!
+//! Two rules hold. Agreed time never runs faster than the leader's own clock: it is the sum of
+//! small steps of that clock, and lost time is never made up for, since that would shorten leases.
+//! And it never runs ahead of the lower median of all clocks, so a single wrong clock, the leader's
+//! or a voter's, is outvoted.
+//!
+//! Why not take the time from the confirmed rounds: it would stand still and then jump, and a lease
+//! granted just before a jump would lose that much of its ttl.
+//!
+//! A majority answers a round before the rest does. So that one fast voter does not speak for all,
+//! every voter that answered lately counts, with its last answer plus the time that passed on the
+//! leader's clock since.
+
+use crate::base::ids::NodeId;
+use crate::base::limits::ELECTION_TIMEOUT;
+use crate::base::time::{ClusterTime, HostTime};
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+/// A voter's clock that is this far behind was outvoted for long. It is set to agreed time again.
+/// Otherwise time would stand still for as long if that voter were the only one that answers.
+const BEHIND: Duration = Duration::from_secs(1);
+
+/// The clock of a voter, as the leader heard it since its election.
+#[derive(Clone, Copy, Debug)]
+struct Voter {
+    /// What the voter's clock showed when agreed time was `anchor`.
+    anchor_ns: u64,
+    anchor: ClusterTime,
+    /// What the voter's clock showed last, in answer to a ping sent at `asked` by the leader's
+    /// clock.
+    clock_ns: u64,
+    asked: HostTime,
+}
+
+impl Voter {
+    /// Agreed time according to this clock.
+    fn says(&self, now: HostTime) -> ClusterTime {
+        let passed = Duration::from_nanos(self.clock_ns.saturating_sub(self.anchor_ns));
+        self.anchor.plus(passed).plus(now.since(self.asked))
+    }
+
+    /// Sets this clock to show `value` at `now`.
+    fn begin_anew(&mut self, value: ClusterTime, now: HostTime) {
+        let since = now.since(self.asked);
+        self.anchor_ns = self.clock_ns;
+        self.anchor = ClusterTime::ZERO.plus(value.since(ClusterTime::ZERO).saturating_sub(since));
+    }
+
+    fn is_heard(&self, now: HostTime) -> bool {
+        now.since(self.asked) <= ELECTION_TIMEOUT
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(in crate::replica) struct AgreedClock {
+    value: ClusterTime,
+    /// The host's time up to which `value` was advanced.
+    at: HostTime,
+    /// When the last round that a quorum confirmed was sent.
+    confirmed: HostTime,
+    /// The agreed time that the voters' clocks allowed at the host's time `judged`.
+    allowed: ClusterTime,
+    judged: HostTime,
+    voters: BTreeMap<NodeId, Voter>,
+}
+
+impl AgreedClock {
+    /// Starts at `start`, the latest agreed time that a quorum heard of, confirmed by a round sent
+    /// at `sent`.
+    pub(in crate::replica) const fn new(start: ClusterTime, sent: HostTime, now: HostTime) -> Self {
+        Self {
+            value: start,
+            at: now,
+            confirmed: sent,
+            allowed: start,
+            judged: sent,
+            voters: BTreeMap::new(),
+        }
+    }
+
+    /// Agreed time at `now`. It stands still while the last confirmed round is older than T_e.
+    pub(in crate::replica) fn read(&mut self, now: HostTime) -> ClusterTime {
+        let end = now.min(self.confirmed.plus(ELECTION_TIMEOUT));
+        let limit = self.allowed.plus(end.since(self.judged));
+        let step = end.since(self.at).min(limit.since(self.value));
+        self.value = self.value.plus(step);
+        self.at = self.at.max(now);
+        self.value
+    }
+
+    /// The last agreed time read, and when it was read.
+    pub(in crate::replica) const fn last_read(&self) -> (ClusterTime, HostTime) {
+        (self.value, self.at)
+    }
+
+    /// Takes the clock `clock_ns` of a voter that answered a ping sent at `asked`. Ignores an
+    /// answer that took longer than T_e, because it is too uncertain when the clock was read.
+    pub(in crate::replica) fn hear(
+        &mut self,
+        node: NodeId,
+        clock_ns: u64,
+        asked: HostTime,
+        now: HostTime,
+    ) {
+        if now.since(asked) > ELECTION_TIMEOUT {
+            return;
+        }
+        let value = self.read(now);
+        let known = self.voters.get_mut(&node);
+        if let Some(voter) = known {
+            voter.clock_ns = clock_ns;
+            voter.asked = asked;
+            return;
+        }
+        let mut voter = Voter {
+            anchor_ns: clock_ns,
+            anchor: value,
+            clock_ns,
+            asked,
+        };
+        voter.begin_anew(value, now);
+        self.voters.insert(node, voter);
+    }
+
+    /// Handles the confirmation, by a quorum, of the round sent at `sent`.
+    pub(in crate::replica) fn confirm(&mut self, sent: HostTime, now: HostTime) {
+        let value = self.read(now);
+        self.confirmed = self.confirmed.max(sent);
+        self.drop_credit(value, now);
+        let heard = self.voters.values().filter(|voter| voter.is_heard(now));
+        let mut said: Vec<ClusterTime> = heard.map(|voter| voter.says(now)).collect();
+        said.sort_unstable();
+        // The lower median of all clocks. The leader's own is not in the list, but time advances by
+        // its steps.
+        if let Some(median) = said.get(said.len() / 2) {
+            (self.allowed, self.judged) = (*median, now);
+        } else if self.voters.is_empty() {
+            (self.allowed, self.judged) = (value, now); // a cluster of one server
+        }
+    }
+
+    /// Sets clocks that are too far from agreed time to its current value, so that lost time stays
+    /// lost. Otherwise a leader whose clock was slow and then runs fast would make up for hours at
+    /// the cost of fresh leases.
+    fn drop_credit(&mut self, value: ClusterTime, now: HostTime) {
+        for voter in self.voters.values_mut() {
+            let says = voter.says(now);
+            if says.since(value) > ELECTION_TIMEOUT || value.since(says) > BEHIND {
+                voter.begin_anew(value, now);
+            }
+        }
+    }
+
+    /// Advances agreed time to `stamp`, which the applied log has reached. That is further than any
+    /// voter remembered at the election if all servers restarted and had not yet read their logs
+    /// again.
+    pub(in crate::replica) fn raise(&mut self, stamp: ClusterTime) {
+        let missing = stamp.since(self.value);
+        self.allowed = self.allowed.plus(missing);
+        self.value = self.value.plus(missing);
+        for voter in self.voters.values_mut() {
+            voter.anchor = voter.anchor.plus(missing);
+        }
+    }
+
+    /// Forgets the clock of a voter that restarted.
+    pub(in crate::replica) fn forget(&mut self, node: NodeId) {
+        self.voters.remove(&node);
+    }
+
+    /// When the last confirmed round was sent.
+    pub(in crate::replica) const fn confirmed(&self) -> HostTime {
+        self.confirmed
+    }
+}
+
+#[cfg(test)]
+mod tests;

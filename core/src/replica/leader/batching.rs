@@ -1,0 +1,46 @@
+//! Under load, the leader gathers commands until its last entry is decided (rule 54).
+//!
+//! Fewer and larger entries save messages and syncs on all servers. But a command may wait for a round trip
+//! more, so this is only for followers that answer about as fast as a disk syncs.
+
+use super::Leading;
+use crate::base::limits::ENTRY_COST_MAX;
+use crate::base::time::HostTime;
+use core::time::Duration;
+
+/// Followers are near if an entry can be decided within this time.
+const NEAR: Duration = Duration::from_millis(1);
+/// The age of an undecided entry at which the next one follows anyway.
+const WAIT_MAX: Duration = Duration::from_millis(3);
+/// An entry with fewer commands shows that the servers have time to spare.
+const COMMANDS_MIN: usize = 4;
+/// Each decision raises the shortest time by this fraction, so that a slower network replaces it.
+const AGING: u32 = 64;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Gathering {
+    /// The shortest recent time from a proposal to its decision. Load lengthens the mean, but not this.
+    shortest: Option<Duration>,
+    is_loaded: bool,
+}
+
+impl Gathering {
+    pub(super) const fn on_proposed(&mut self, commands: usize) {
+        self.is_loaded = commands >= COMMANDS_MIN;
+    }
+
+    pub(super) fn on_decided(&mut self, took: Duration) {
+        let aged = self.shortest.map(|it| it + it.max(NEAR) / AGING);
+        self.shortest = Some(aged.unwrap_or(took).min(took));
+    }
+}
+
+impl Leading {
+    /// Until when the waiting commands are gathered, if that is after `now`.
+    pub(in crate::replica) fn gathers_until(&self, now: HostTime) -> Option<HostTime> {
+        let is_near = self.gathering.shortest.is_some_and(|took| took < NEAR);
+        let has_room = !self.queue.is_empty() && self.queue.len() < ENTRY_COST_MAX;
+        let until = self.proposed.front()?.since.plus(WAIT_MAX);
+        (self.gathering.is_loaded && is_near && has_room && now < until).then_some(until)
+    }
+}

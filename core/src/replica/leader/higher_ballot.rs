@@ -1,0 +1,106 @@
+//! Handles a voter that promised a ballot above a living leader's. The candidate that it promised
+//! was never elected, and the leader's beats are no evidence for that voter, so it has no leader.
+//! It would answer an accept with a nack, and the leader would stand again. But an idle leader
+//! sends no accepts, and a broken link carries none. So a follower that hears of such a promise
+//! tells its leader, and the leader stands above it.
+//!
+//! ```text
+//!  V promised 5         F follows 4              L leads 4
+//!  ├── Pong promised 5 ──>│                        │
+//!  │                      ├── Outranked 4 by 5 ───>│ for longer than a moment
+//!  │<─────────────────────┴──────────── Prepare 6 ─┤
+//! ```
+//!
+//! Two servers that each hear a majority have a neighbour in common, so one step is enough. The
+//! leader waits before it starts an election, because the promise may belong to one that should win.
+
+use super::Leading;
+use crate::base::ids::Ballot;
+use crate::base::limits::{ELECTION_TIMEOUT, PING_INTERVAL};
+use crate::base::time::HostTime;
+use crate::replica::message::Message;
+use crate::replica::{Effect, Replica, Role};
+use alloc::vec::Vec;
+use core::time::Duration;
+
+/// How long a candidate gets to be elected. A leader that stood again at once would compete with
+/// it.
+const PATIENCE: Duration = ELECTION_TIMEOUT.saturating_mul(2);
+/// A higher promise that is not reported again for this long no longer counts.
+const OVER: Duration = PING_INTERVAL.saturating_mul(4);
+
+/// A higher promise than the leader's ballot, since when it is reported, and when it was reported
+/// last.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Outranked {
+    since: HostTime,
+    heard_at: HostTime,
+}
+
+impl Leading {
+    /// Notes a promise, reported by the voter itself or by a follower.
+    pub(in crate::replica) fn hear_promise(&mut self, promised: Ballot, now: HostTime) {
+        if promised <= self.ballot || promised.epoch != self.ballot.epoch {
+            return;
+        }
+        let goes_on = |known: &Outranked| now.since(known.heard_at) < OVER;
+        let since = self
+            .outranked
+            .filter(goes_on)
+            .map_or(now, |known| known.since);
+        self.outranked = Some(Outranked {
+            since,
+            heard_at: now,
+        });
+    }
+
+    /// Whether a promise above this ballot keeps a voter from following. A promise that belongs to
+    /// an ongoing election does not count, so a majority must have confirmed this ballot since.
+    fn is_outranked(&self, now: HostTime) -> bool {
+        let keeps = |known: Outranked| {
+            now.since(known.heard_at) < OVER
+                && now.since(known.since) >= PATIENCE
+                && self.clock.confirmed() > known.since
+        };
+        self.outranked.is_some_and(keeps) && self.hand_over.is_none() && self.has_quorum(now)
+    }
+}
+
+impl Replica {
+    /// Tells the leader, in each ping round, of a peer that promised a higher ballot.
+    pub(in crate::replica) fn tell_outranked(&self, out: &mut Vec<Effect>) {
+        let Some(leader) = self.leader().filter(|_| !self.leads()) else {
+            return;
+        };
+        let ballot = self.election.freshest().ballot;
+        let heard = self.peers.values().filter(|peer| self.hears(peer));
+        let promised = heard.map(|peer| peer.promised).max();
+        if let Some(promised) = promised.filter(|promised| *promised > ballot) {
+            let message = Message::Outranked { ballot, promised };
+            out.push(Effect::send(leader, message));
+        }
+    }
+
+    pub(in crate::replica) fn on_outranked(&mut self, ballot: Ballot, promised: Ballot) {
+        let now = self.now;
+        if let Role::Leading(leading) = &mut self.role
+            && leading.ballot == ballot
+        {
+            leading.hear_promise(promised, now);
+            self.acceptor.see(promised);
+        }
+    }
+
+    /// Stands again with a ballot above the reported promise. It leads already, so it needs no
+    /// pre-vote.
+    pub(in crate::replica) fn tick_outranked(&mut self, out: &mut Vec<Effect>) {
+        if let Role::Leading(leading) = &self.role
+            && leading.is_outranked(self.now)
+            && !self.disk.hangs(self.now)
+            && self.may_stand()
+        {
+            self.follow(out);
+            self.stand(out);
+        }
+    }
+}

@@ -1,0 +1,110 @@
+//! Linearizable reads by a quorum round (Ongaro 2014, §6.4).
+//!
+//! A read may be answered from the state at slot s if s was committed when the read began, and a
+//! quorum still followed this leader then. A ping round that *started after* the read began proves
+//! that. All reads of one flush share a round.
+
+use crate::base::ids::{NodeId, Slot};
+use crate::replica::message::Message;
+use crate::replica::{Effect, Replica, Role};
+use alloc::collections::VecDeque;
+use alloc::vec::Vec;
+
+/// The server that asked for a read, this one or a follower, and its number for the read.
+#[derive(Clone, Copy, Debug)]
+struct Asked {
+    by: NodeId,
+    nonce: u64,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct PendingRead {
+    round: u64,
+    slot: Slot,
+    asked: Asked,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(in crate::replica) struct ReadQueue {
+    fresh: Vec<Asked>,
+    waiting: VecDeque<PendingRead>,
+}
+
+impl ReadQueue {
+    /// Drops all reads. The servers that asked repeat them under a new number.
+    pub(in crate::replica) fn forget(&mut self) {
+        *self = Self::default();
+    }
+
+    /// Adds a read. If there are `most` already, it is dropped, and the server that asked repeats
+    /// it.
+    fn add(&mut self, asked: Asked, most: usize) {
+        if self.len() < most {
+            self.fresh.push(asked);
+        }
+    }
+
+    pub(in crate::replica) fn len(&self) -> usize {
+        self.fresh.len() + self.waiting.len()
+    }
+}
+
+impl Replica {
+    /// Begins a linearizable read. [`Effect::ReadAt`] tells when it may be answered. If that does
+    /// not come, the caller tries again with another `nonce`.
+    pub fn read(&mut self, nonce: u64, out: &mut Vec<Effect>) {
+        if self.leads_a_quorum() {
+            let by = self.config.me();
+            self.reads.add(Asked { by, nonce }, self.bounds.reads);
+        } else if let Some(to) = self.leader() {
+            out.push(Effect::send(to, Message::ReadIndex { nonce }));
+        }
+    }
+
+    pub(in crate::replica) fn on_read_index(&mut self, from: NodeId, nonce: u64) {
+        if self.leads_a_quorum() {
+            self.reads.add(Asked { by: from, nonce }, self.bounds.reads);
+        }
+    }
+
+    pub(in crate::replica) fn flush_reads(&mut self, out: &mut Vec<Effect>) {
+        let Role::Leading(leading) = &self.role else {
+            return;
+        };
+        // Before its first entry is decided, a leader may not know of everything that was decided.
+        if self.reads.fresh.is_empty() || !leading.has_started() {
+            return;
+        }
+        // One round at a time: reads that arrive meanwhile share the next one. If a round is lost,
+        // the next regular ping replaces it.
+        if !self.reads.waiting.is_empty() && !self.rounds.due(self.now) {
+            return;
+        }
+        let (slot, round) = (leading.commit(), self.rounds.round() + 1);
+        let fresh = core::mem::take(&mut self.reads.fresh);
+        let waiting = fresh
+            .into_iter()
+            .map(|asked| PendingRead { round, slot, asked });
+        self.reads.waiting.extend(waiting);
+        self.start_round(out);
+    }
+
+    pub(in crate::replica) fn release_reads(&mut self, confirmed: u64, out: &mut Vec<Effect>) {
+        let now = self.now;
+        let Role::Leading(leading) = &mut self.role else {
+            return;
+        };
+        let stamp = leading.stamp(now);
+        let is_confirmed = |read: &mut PendingRead| read.round <= confirmed;
+        while let Some(PendingRead { slot, asked, .. }) =
+            self.reads.waiting.pop_front_if(is_confirmed)
+        {
+            let nonce = asked.nonce;
+            out.push(if asked.by == self.config.me() {
+                Effect::ReadAt { nonce, slot, stamp }
+            } else {
+                Effect::send(asked.by, Message::ReadAt { nonce, slot, stamp })
+            });
+        }
+    }
+}

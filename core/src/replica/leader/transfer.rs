@@ -1,0 +1,293 @@
+//! Leader transfer (Ongaro 2014, §3.10). A leader passes its lead to a server that leads better, or
+//! that the operator names. It proposes nothing new until the successor has its whole log, and then
+//! tells it to stand at once. Voters promise a prepare without suspecting the leader, so they do so
+//! although the old leader lives.
+//!
+//! ```text
+//!  L                                  T
+//!  │ nothing new gets a slot          │
+//!  ├── Accept … ─────────────────────>│
+//!  │<───────── Accepted upto last ────┤
+//!  ├── TakeOver b ───────────────────>│  still follows b: no pre-vote
+//!  │<───────────────── Prepare b' ────┤
+//!  │ follows                          │  leads
+//! ```
+
+mod leader_history;
+
+pub(in crate::replica) use leader_history::LeaderHistory;
+
+use crate::base::ids::{Ballot, NodeId};
+use crate::base::limits::{DISK_PATIENCE, ELECTION_TIMEOUT, OPEN_SLOTS_MAX, PING_INTERVAL};
+use crate::base::time::HostTime;
+use crate::replica::fitness::Space;
+use crate::replica::message::Message;
+use crate::replica::{Effect, Peer, Replica, Role};
+use alloc::vec::Vec;
+use core::cmp::Reverse;
+use core::time::Duration;
+
+/// How long a leader waits for its successor to take over. Proposals wait as long.
+const PATIENCE: Duration = ELECTION_TIMEOUT.saturating_mul(2);
+/// For so many of its syncs more a leader waits for a successor that stands. A promise takes four.
+const STANDING_SYNCS: u32 = 8;
+/// How long a leader leads, or waits after a failed transfer, before it looks for a better one.
+/// Clients should not be redirected because of a short disturbance.
+pub(in crate::replica) const SETTLE: Duration = Duration::from_secs(5);
+/// Like [`SETTLE`], if the reason for a transfer is urgent.
+const SETTLE_URGENT: Duration = Duration::from_millis(500);
+
+/// The reason for a leader transfer.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Why {
+    /// The operator asked for it.
+    Asked,
+    /// The leader is about to stop.
+    Stops,
+    /// The leader's disk has little space left.
+    Space,
+    /// The leader's disk hangs, or is much slower than the successor's.
+    Disk,
+    /// The successor is in the preferred location.
+    Location,
+    /// The leader's clock is wrong. If it is slow, no other clock can make agreed time go faster.
+    Clock,
+    /// The operator drains the leader.
+    Drains,
+}
+
+/// A leader transfer in progress.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::replica) struct LeaderTransfer {
+    to: NodeId,
+    until: HostTime,
+    told_at: Option<HostTime>,
+}
+
+impl Replica {
+    /// Transfers the lead to `to`, or to the fittest server. A follower passes the request on to
+    /// the leader.
+    pub fn on_hand_over(&mut self, now: HostTime, to: Option<NodeId>, out: &mut Vec<Effect>) {
+        self.now = self.now.max(now);
+        if self.leads() {
+            let found = match to {
+                // A server that drains would give the lead back at once.
+                Some(to) => {
+                    let mut successors = self.successors();
+                    successors.find(|(node, _)| *node == to && !self.config.drains(to))
+                }
+                None => self.best(|_| true),
+            };
+            match found.map(|(node, _)| node) {
+                Some(successor) => self.hand_over(successor, Why::Asked, out),
+                None => out.push(Effect::KeepsLeading { to }),
+            }
+        } else if let Some(leader) = self.leader() {
+            out.push(Effect::send(leader, Message::HandOver { to }));
+        }
+    }
+
+    /// Prepares for this server's stop: it transfers its lead, if it has it, and does not stand
+    /// again.
+    pub fn on_stop(&mut self, now: HostTime, out: &mut Vec<Effect>) {
+        self.now = self.now.max(now);
+        self.stops = true;
+        if self.leads() {
+            match self.last_successor() {
+                Some(successor) => self.hand_over(successor, Why::Stops, out),
+                None => out.push(Effect::KeepsLeading { to: None }),
+            }
+        }
+    }
+
+    /// Compares the clocks of all servers and reports wrong ones. A leader whose own clock is wrong
+    /// transfers its lead: a fast clock can be outvoted, a slow one cannot.
+    pub(in crate::replica) fn check_clocks(&mut self, out: &mut Vec<Effect>) {
+        let (now, me) = (self.now, self.config.me());
+        let Role::Leading(leading) = &mut self.role else {
+            return;
+        };
+        let off = leading.clocks.judge(me, now);
+        let is_mine = off.iter().any(|(node, _)| *node == me);
+        let off = off.into_iter();
+        out.extend(off.map(|(node, ahead_ms)| Effect::ClockOff { node, ahead_ms }));
+        if is_mine && let Some((successor, _)) = self.best(|_| true) {
+            self.hand_over(successor, Why::Clock, out);
+        }
+    }
+
+    /// Fit peers that have all that this leader has, or will have it in a moment.
+    fn successors(&self) -> impl Iterator<Item = (NodeId, &Peer)> {
+        let lag_max = u64::try_from(OPEN_SLOTS_MAX).unwrap_or(u64::MAX);
+        let lag = |node| self.role.leading()?.lag(node);
+        self.fit_peers()
+            .filter(move |(node, _)| lag(*node).is_some_and(|lag| lag <= lag_max))
+    }
+
+    /// Whether `node` is in the preferred location for the leader, does not drain, and did not fail
+    /// as leader lately.
+    pub(in crate::replica) fn prefers(&self, node: NodeId) -> bool {
+        let may_stay =
+            !self.config.drains(node) && !self.leader_history.failed_lately(node, self.now);
+        self.config.prefers(node) && may_stay
+    }
+
+    /// The best successor that `suits` and does not drain.
+    fn best(&self, suits: impl Fn(&Peer) -> bool) -> Option<(NodeId, &Peer)> {
+        let successors = self.successors();
+        let successors =
+            successors.filter(|(node, peer)| !self.config.drains(*node) && suits(peer));
+        successors.max_by_key(|(node, peer)| {
+            let stands = self.prefers(*node);
+            let failed = self.leader_history.failed_lately(*node, self.now);
+            (
+                !failed,
+                stands,
+                Reverse(peer.fitness.disk_us),
+                Reverse(*node),
+            )
+        })
+    }
+
+    /// The best successor, or a draining one if there is no other. A working leader matters more
+    /// than draining.
+    fn last_successor(&self) -> Option<NodeId> {
+        let best = self.best(|_| true).map(|(successor, _)| successor);
+        best.or_else(|| self.successors().next().map(|(successor, _)| successor))
+    }
+
+    fn hand_over(&mut self, to: NodeId, why: Why, out: &mut Vec<Effect>) {
+        let until = self.now.plus(PATIENCE);
+        let Role::Leading(leading) = &mut self.role else {
+            return;
+        };
+        leading.hand_over_after = until.plus(SETTLE);
+        if leading.hand_over.is_none() {
+            leading.hand_over = Some(LeaderTransfer {
+                to,
+                until,
+                told_at: None,
+            });
+            self.leader_history.hand_over(to, leading.ballot());
+            out.push(Effect::HandingOver { to, why });
+        }
+    }
+
+    fn watch_leadership(&mut self) {
+        let (known, alive) = (self.election.freshest().ballot, self.leader().is_some());
+        let config = &self.config;
+        let yields = |before, after| {
+            let is_nearer = config.prefers(after) && !config.prefers(before);
+            is_nearer || config.drains(before) && !config.drains(after)
+        };
+        self.leader_history.watch(known, alive, yields, self.now);
+    }
+
+    /// The additional time for a successor that stands. It sends no prepare before its own promise is
+    /// durable, and a leader that went on meanwhile would compete with it (rule 48).
+    fn time_for_promise(&self) -> Option<Duration> {
+        let leading = self.role.leading()?;
+        let to = leading.hand_over?.to;
+        let peer = self.peers.get(&to).filter(|peer| self.hears(peer))?;
+        let stands = peer.promised.node == to && peer.promised > leading.ballot();
+        let sync = Duration::from_micros(peer.fitness.disk_us.into());
+        stands.then(|| DISK_PATIENCE.min(sync * STANDING_SYNCS))
+    }
+
+    /// Gives up a transfer that took too long, and looks for a better leader.
+    pub(in crate::replica) fn tick_hand_over(&mut self, out: &mut Vec<Effect>) {
+        let now = self.now;
+        self.watch_leadership();
+        let extension = self.time_for_promise().unwrap_or_default();
+        let Role::Leading(leading) = &mut self.role else {
+            return;
+        };
+        if let Some(LeaderTransfer { to, until, .. }) = leading.hand_over
+            && now >= until.plus(extension)
+        {
+            leading.hand_over = None;
+            self.leader_history.fail(to, now);
+            out.push(Effect::KeepsLeading { to: Some(to) });
+        }
+        let settled = now >= leading.hand_over_after;
+        let urgent = now >= leading.since.plus(SETTLE_URGENT)
+            && leading.hand_over_after == leading.since.plus(SETTLE);
+        let is_busy = leading.hand_over.is_some() || leading.ending.holds();
+        if is_busy || !leading.has_started() || !(settled || urgent) {
+            return;
+        }
+        if let Some((successor, why)) = self.better_leader(settled) {
+            self.hand_over(successor, why, out);
+        }
+    }
+
+    fn better_leader(&self, settled: bool) -> Option<(NodeId, Why)> {
+        let mine = self.fitness();
+        if (self.stops || mine.space != Space::Enough)
+            && let Some(successor) = self.last_successor()
+        {
+            let why = if self.stops { Why::Stops } else { Why::Space };
+            return Some((successor, why));
+        }
+        if self.config.drains(self.config.me())
+            && let Some((successor, _)) = self.best(|_| true)
+            && (settled || !self.leader_history.failed_lately(successor, self.now))
+        {
+            return Some((successor, Why::Drains));
+        }
+        let faster = |peer: &Peer| mine.is_slow_beside(peer.fitness);
+        // If all disks become slow together, the last pongs do not show it yet. So the successor must
+        // have stored what this disk hangs on.
+        let needs_proof = self.disk.writes_very_slowly(self.now);
+        if let Some((successor, _)) = self.best(faster)
+            && (!needs_proof || self.role.leading()?.lag(successor) == Some(0))
+        {
+            return Some((successor, Why::Disk));
+        }
+        let best = self.best(|peer| !peer.fitness.is_slow_beside(mine))?.0;
+        let is_nearer = self.prefers(best) && !self.prefers(self.config.me());
+        (settled && is_nearer).then_some((best, Why::Location))
+    }
+
+    /// Tells the successor to take over once it has everything. Repeats the message with each ping
+    /// round, since it may be lost.
+    pub(in crate::replica) fn flush_hand_over(&mut self, out: &mut Vec<Effect>) {
+        let now = self.now;
+        let Role::Leading(leading) = &mut self.role else {
+            return;
+        };
+        let ballot = leading.ballot();
+        let Some(LeaderTransfer { to, told_at, .. }) = leading.hand_over else {
+            return;
+        };
+        let is_told = told_at.is_some_and(|at| now.since(at) < PING_INTERVAL);
+        if is_told || leading.lag(to) != Some(0) {
+            return;
+        }
+        if let Some(hand_over) = &mut leading.hand_over {
+            hand_over.told_at = Some(now);
+        }
+        out.push(Effect::send(to, Message::TakeOver { ballot }));
+    }
+
+    /// Stands for election at once, because the leader of `ballot` asks for it. Ignores a late
+    /// message of an earlier leader, which this server no longer follows.
+    pub(in crate::replica) fn on_take_over(
+        &mut self,
+        from: NodeId,
+        ballot: Ballot,
+        out: &mut Vec<Effect>,
+    ) {
+        let is_leader = ballot.node == from
+            && ballot == self.election.freshest().ballot
+            && ballot == self.acceptor.promised();
+        let is_free = match self.role {
+            Role::Following | Role::Polling(_) => true,
+            Role::Preparing(_) | Role::Leading(_) => false,
+        };
+        let is_able = self.fitness().is_fit() && self.may_stand();
+        if is_leader && is_free && is_able {
+            self.stand(out);
+        }
+    }
+}

@@ -1,0 +1,53 @@
+//! How full a replica's queues and its log in memory are.
+
+use super::acceptor::HINT_SLOTS;
+use super::{Bounds, Leading, Replica};
+use crate::base::limits::{SNAPSHOT_CHUNKS_OPEN, with_reserve};
+use alloc::vec;
+use alloc::vec::Vec;
+
+/// The fill level of one queue or table, and its limit.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct Load {
+    /// The name of the queue or table.
+    pub what: &'static str,
+    /// The current number of entries or bytes.
+    pub now: usize,
+    /// The largest allowed number.
+    pub most: usize,
+}
+
+impl Load {
+    pub(crate) const fn of(what: &'static str, now: usize, most: usize) -> Self {
+        Self { what, now, most }
+    }
+}
+
+/// The most slots that may be open. A follower keeps what two leaders may leave open, and after a
+/// restart also what was decided since the last hint. A leader may have that twice, below and above
+/// its base, plus what it proposes.
+fn open_max(bounds: &Bounds) -> usize {
+    let hinted = usize::try_from(HINT_SLOTS).unwrap_or(usize::MAX);
+    3 * hinted + 5 * bounds.open_slots
+}
+
+impl Replica {
+    /// The fill levels of the log in memory and of the queues.
+    pub(crate) fn load(&self) -> Vec<Load> {
+        let bounds = &self.bounds;
+        let waiting = self.role.leading().map_or(0, Leading::waiting);
+        let (window, bytes) = self.log.window_load();
+        // After a restart, entries known to be decided only wait for missing ones before them. They
+        // are not counted.
+        let accepted = self.log.opens().filter(|(_, open)| open.ballot.is_some());
+        let (chunks, reads) = (self.transfer.unwritten(), self.reads.len());
+        vec![
+            window,
+            bytes,
+            Load::of("open slots", accepted.count(), open_max(bounds)),
+            Load::of("fetched chunks", chunks, SNAPSHOT_CHUNKS_OPEN),
+            Load::of("proposals", waiting, with_reserve(bounds.proposals)),
+            Load::of("reads that wait for a round", reads, bounds.reads),
+        ]
+    }
+}

@@ -1,0 +1,134 @@
+//! Picks the record that counts for each slot, which is not always the last one (rule 11).
+
+use crate::base::hash::hash64;
+use crate::base::ids::{Ballot, Slot};
+use crate::entry::{self, Entry, Start};
+use crate::replica::record::{Recovered, RecoveredEntry};
+use crate::wal::bytes::u64_of;
+use crate::wal::damage::{Damage, Problem};
+use crate::wal::index::outranks;
+use crate::wal::record::{CheckedRecord, RecordKind};
+use crate::wal::superblock::Superblock;
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+use bytes::Bytes;
+
+#[derive(Debug)]
+struct Winner {
+    ballot: Option<Ballot>,
+    hash: u64,
+    payload: Bytes,
+    place: Damage,
+}
+
+/// The record that counts for each slot above the last hint. Lower slots stay in the log or in the
+/// snapshot.
+#[derive(Debug, Default)]
+pub(super) struct Winners {
+    decided: Slot,
+    open: BTreeMap<Slot, Winner>,
+    /// The latest leader whose `LeaderStart` is in the log, decided or not.
+    started: Start,
+    /// The highest ballot of all accepts, decided or not. It is also the ballot of the last accept,
+    /// since none is accepted below the promise.
+    followed: Option<Ballot>,
+    /// The size of the entries above the snapshot, in bytes.
+    bytes: u64,
+}
+
+impl Winners {
+    /// Starts above `floor`. Every slot up to there is decided, because a snapshot covers it.
+    pub(super) fn above(floor: Slot) -> Self {
+        Self {
+            decided: floor,
+            ..Self::default()
+        }
+    }
+
+    /// Adds a record. `place` is its position, in case its entry proves to be damaged.
+    pub(super) fn see(&mut self, found: &CheckedRecord<'_>, place: Damage) -> Result<(), Problem> {
+        match found.head.kind {
+            RecordKind::Accepted => self.offer(Some(found.head.ballot), found, place),
+            RecordKind::Decided => self.offer(None, found, place),
+            RecordKind::DecidedHint => self.decide(found.head.slot),
+            RecordKind::Seal | RecordKind::Pad => Ok(()),
+        }
+    }
+
+    fn offer(
+        &mut self,
+        ballot: Option<Ballot>,
+        found: &CheckedRecord<'_>,
+        place: Damage,
+    ) -> Result<(), Problem> {
+        let slot = found.head.slot;
+        self.followed = self.followed.max(ballot);
+        let start = entry::start_in(found.payload, slot);
+        self.started = self.started.max(start.unwrap_or_default());
+        if slot <= self.decided {
+            return Ok(());
+        }
+        self.bytes += u64_of(found.payload.len());
+        let hash = hash64(found.payload);
+        if let Some(known) = self.open.get(&slot) {
+            if known.ballot == ballot && known.hash != hash {
+                return Err(Problem::TwoValues {
+                    ballot: ballot.unwrap_or(Ballot::ZERO),
+                    expected: known.hash,
+                    found: hash,
+                });
+            }
+            if !outranks(ballot, known.ballot) {
+                return Ok(());
+            }
+        }
+        let winner = Winner {
+            ballot,
+            hash,
+            payload: Bytes::copy_from_slice(found.payload),
+            place,
+        };
+        self.open.insert(slot, winner);
+        Ok(())
+    }
+
+    /// Notes that every slot up to `upto` was decided with the value that the log holds for it.
+    fn decide(&mut self, upto: Slot) -> Result<(), Problem> {
+        if upto <= self.decided {
+            return Ok(());
+        }
+        let held = u64_of(self.open.range(..=upto).count());
+        if held != upto.get() - self.decided.get() {
+            return Err(Problem::SlotMissing { upto });
+        }
+        self.open = self.open.split_off(&upto.next());
+        self.decided = upto;
+        Ok(())
+    }
+
+    /// What the log and its superblock remember.
+    pub(super) fn finish(self, superblock: &Superblock) -> Result<Recovered, Damage> {
+        let mut accepted = Vec::with_capacity(self.open.len());
+        for (slot, winner) in self.open {
+            let entry = Entry::parse(winner.payload).map_err(|error| Damage {
+                problem: Problem::Entry(error),
+                ..winner.place
+            })?;
+            accepted.push(RecoveredEntry {
+                slot,
+                ballot: winner.ballot,
+                entry,
+            });
+        }
+        Ok(Recovered {
+            boot: superblock.boot,
+            promised: superblock.promised,
+            membership: superblock.membership.clone(),
+            decided: self.decided,
+            accepted,
+            started: self.started,
+            followed: self.followed,
+            bytes: self.bytes,
+        })
+    }
+}

@@ -1,0 +1,64 @@
+//! What a server reports of the past.
+
+use super::*;
+use crate::base::ids::Slot;
+use crate::base::time::ClusterTime;
+use crate::protocol::command::Cause;
+use crate::query::{Claim, EventId, EventPage, Transition, What};
+
+/// One event of each kind, and a sign that more was forgotten.
+pub(super) fn past() -> EventPage {
+    let transition = |(number, what)| {
+        let is_of_a_ticket = matches!(what, What::Waits | What::Left);
+        let (fence, ticket) = (Fence::new(17), TicketId::new(12));
+        let is_loss = matches!(what, What::Expired | What::Forced | What::Killed);
+        let by_an_operator = matches!(what, What::Revoked | What::Forced | What::Killed);
+        Transition {
+            moment: EventId {
+                slot: Slot::new(98),
+                number,
+            },
+            stamp: ClusterTime::from_nanos(1 << 39),
+            key: path("deploy/prod"),
+            what,
+            claim: if is_of_a_ticket {
+                Claim::Ticket(ticket)
+            } else {
+                Claim::Grant(fence)
+            },
+            mode: if is_of_a_ticket {
+                PERMITS
+            } else {
+                Mode::Shared
+            },
+            delay_ms: if is_loss { 15_000 } else { 0 },
+            holder: Bytes::from_static(b"alice"),
+            cause: by_an_operator.then(|| Cause {
+                by: "olga".into(),
+                reason: "it hangs".into(),
+            }),
+        }
+    };
+    let kinds = [
+        What::Waits,
+        What::Left,
+        What::Granted,
+        What::Released,
+        What::Converted,
+        What::Replaced,
+        What::Revoked,
+        What::Expired,
+        What::Forced,
+        What::Killed,
+        What::Freed,
+        What::Written,
+    ];
+    EventPage {
+        transitions: (1..).zip(kinds).map(transition).collect(),
+        upto: EventId {
+            slot: Slot::new(98),
+            number: 12,
+        },
+        is_cut: true,
+    }
+}

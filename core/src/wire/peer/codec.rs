@@ -1,0 +1,235 @@
+//! The encoding of messages. A message has a head of plain numbers, followed by the raw bytes of
+//! entries and commands, whose lengths the head lists.
+//!
+//! The head is postcard: the number of the message, then its fields in the order of its row in
+//! `heads!`. The order of the fields and variants of their types is part of the format, too. Slots,
+//! rounds and epochs are below 2^62, or the frame is refused. [`Message`] tells what each message
+//! means.
+
+use super::{FrameError, ends_at};
+use crate::base::ids::{Ballot, NodeId, Slot, SnapshotId, TraceId};
+use crate::base::limits::PROPOSALS_MAX;
+use crate::base::time::ClusterTime;
+use crate::config::ConfigVersion;
+use crate::entry::{Entry, Start};
+use crate::replica::fitness::Fitness;
+use crate::replica::message::{Beat, Digest, Message, Proposal, Refused, Report, TimeHeard};
+use alloc::vec::Vec;
+use bytes::Bytes;
+use core::fmt;
+use core::marker::PhantomData;
+use serde::de::{Deserializer, Error, SeqAccess, Visitor};
+use serde::{Deserialize, Serialize};
+
+/// The most parts of one message. Every list below is checked against it while it is read.
+const PARTS_MAX: usize = PROPOSALS_MAX;
+
+/// The length of a part.
+type Len = u32;
+/// Of each entry its slot, its ballot, and its length.
+type ReportList = BoundedVec<(Slot, Ballot, Len)>;
+/// Of each command its number, its trace id or 0, and its length.
+type ProposalList = BoundedVec<(u64, TraceId, Len)>;
+
+/// Defines the head of each message, and both conversions. A row names the fields that the head has
+/// as they are. After `+` follows a list or raw bytes, with the type that stands for them in the
+/// head. The methods of [`Sending`] and [`FrameReader`] with the name of that field convert them.
+macro_rules! heads {
+    ($($variant:ident($($field:ident: $type:ty),*) $(+ $last:ident: $listed:ty)?;)*) => {
+        /// The head of a message.
+        #[derive(Serialize, Deserialize)]
+        pub(super) enum MessageHead {
+            $($variant($($type,)* $($listed)?),)*
+        }
+
+        impl MessageHead {
+            /// The head of `message`. Its raw bytes are added to `parts` without a copy.
+            pub(super) fn of(message: &Message, parts: &mut Sending) -> Self {
+                match message {
+                    $(Message::$variant { $($field,)* $($last)? } => {
+                        Self::$variant($(*$field,)* $(parts.$last($last))?)
+                    })*
+                }
+            }
+
+            /// Decodes the message. Its raw bytes are slices of the frame.
+            pub(super) fn message(self, parts: &mut FrameReader<'_>) -> Result<Message, FrameError> {
+                Ok(match self {
+                    $(Self::$variant($($field,)* $($last)?) => {
+                        Message::$variant { $($field,)* $($last: parts.$last($last)?)? }
+                    })*
+                })
+            }
+        }
+    };
+}
+
+// The order of the rows is their number on the wire, from 0. New ones go to the end.
+heads! {
+    Ping(round: u64, beat: Beat, decided: Slot, mark: ConfigVersion, digest: Option<Digest>);
+    Pong(round: u64, promised: Ballot, beat: Beat, decided: Slot, clock_ns: u64, fitness: Fitness);
+    PreVote(ballot: Ballot, decided: Slot);
+    PreVoteReply(ballot: Ballot, granted: bool, promised: Ballot);
+    Prepare(ballot: Ballot, from: Option<Slot>, goes_on: bool);
+    Promise(
+        ballot: Ballot, first: Slot, next: Option<Slot>, decided: Slot, heard: TimeHeard,
+        started: Start
+    ) + reports: ReportList;
+    Accept(ballot: Ballot, base: Slot, first: Slot, commit: Slot) + entries: BoundedVec<Len>;
+    Accepted(ballot: Ballot, upto: Slot);
+    Nack(ballot: Ballot, promised: Ballot, want: Slot);
+    CatchUp(from: Slot);
+    Decided(first: Slot, decided: Slot) + entries: BoundedVec<Len>;
+    ReadIndex(nonce: u64);
+    ReadAt(nonce: u64, slot: Slot, stamp: ClusterTime);
+    Forward() + proposals: ProposalList;
+    Refuse(reason: Refused) + numbers: BoundedVec<u64>;
+    SnapshotOffer(id: SnapshotId, chunks: u32);
+    SnapshotGet(id: SnapshotId, index: u32);
+    SnapshotChunk(id: SnapshotId, index: u32) + bytes: Len;
+    HandOver(to: Option<NodeId>);
+    TakeOver(ballot: Ballot);
+    Outranked(ballot: Ballot, promised: Ballot);
+    SnapshotWanted(from: Slot);
+}
+
+/// Gathers the parts of a frame in order.
+#[derive(Default)]
+pub(super) struct Sending(pub(super) Vec<Bytes>);
+
+impl Sending {
+    fn bytes(&mut self, bytes: &Bytes) -> Len {
+        self.0.push(bytes.clone());
+        Len::try_from(bytes.len()).expect("a part is smaller than a frame")
+    }
+
+    fn entries(&mut self, entries: &[Entry]) -> BoundedVec<Len> {
+        BoundedVec::of(entries.iter().map(|entry| self.bytes(entry.bytes())))
+    }
+
+    fn reports(&mut self, reports: &[Report]) -> ReportList {
+        let report = |one: &Report| (one.slot, one.ballot, self.bytes(one.entry.bytes()));
+        BoundedVec::of(reports.iter().map(report))
+    }
+
+    fn proposals(&mut self, proposals: &[Proposal]) -> ProposalList {
+        let proposal = |one: &Proposal| (one.number, one.trace, self.bytes(&one.command));
+        BoundedVec::of(proposals.iter().map(proposal))
+    }
+
+    fn numbers(&self, numbers: &[u64]) -> BoundedVec<u64> {
+        BoundedVec::of(numbers.iter().copied())
+    }
+}
+
+/// Takes the parts of a frame in order.
+pub(super) struct FrameReader<'a> {
+    frame: &'a Bytes,
+    at: usize,
+}
+
+impl<'a> FrameReader<'a> {
+    pub(super) const fn new(frame: &'a Bytes, at: usize) -> Self {
+        Self { frame, at }
+    }
+
+    fn bytes(&mut self, len: Len) -> Result<Bytes, FrameError> {
+        let found = self.frame.len();
+        let expected = usize::try_from(len).map_or(usize::MAX, |len| self.at.saturating_add(len));
+        if expected > found {
+            return Err(FrameError::Parts { expected, found });
+        }
+        let part = self.frame.slice(self.at..expected);
+        self.at = expected;
+        Ok(part)
+    }
+
+    fn entry(&mut self, len: Len) -> Result<Entry, FrameError> {
+        let offset = self.at;
+        Entry::parse(self.bytes(len)?).map_err(|error| FrameError::Entry { offset, error })
+    }
+
+    fn entries(&mut self, list: BoundedVec<Len>) -> Result<Vec<Entry>, FrameError> {
+        list.0.into_iter().map(|len| self.entry(len)).collect()
+    }
+
+    fn reports(&mut self, list: ReportList) -> Result<Vec<Report>, FrameError> {
+        let report = |(slot, ballot, len)| {
+            Ok(Report {
+                slot,
+                ballot,
+                entry: self.entry(len)?,
+            })
+        };
+        list.0.into_iter().map(report).collect()
+    }
+
+    fn proposals(&mut self, list: ProposalList) -> Result<Vec<Proposal>, FrameError> {
+        let proposal = |(number, trace, len)| {
+            let command = self.bytes(len)?;
+            Ok(Proposal {
+                number,
+                command,
+                trace,
+            })
+        };
+        list.0.into_iter().map(proposal).collect()
+    }
+
+    fn numbers(&self, list: BoundedVec<u64>) -> Result<Vec<u64>, FrameError> {
+        Ok(list.0)
+    }
+
+    /// Checks that nothing follows the last part.
+    pub(super) fn finish(self) -> Result<(), FrameError> {
+        ends_at(self.at, self.frame.len())
+    }
+}
+
+/// A list with at most [`PARTS_MAX`] items. Reading stops at a longer one, whatever its length
+/// field states.
+#[derive(Serialize)]
+#[serde(transparent)]
+pub(super) struct BoundedVec<T>(Vec<T>);
+
+impl<T> BoundedVec<T> {
+    fn of(items: impl Iterator<Item = T>) -> Self {
+        let list: Vec<T> = items.collect();
+        assert!(
+            list.len() <= PARTS_MAX,
+            "the sender of a message limits its size"
+        );
+        Self(list)
+    }
+}
+
+impl<'de, T: Deserialize<'de>> Deserialize<'de> for BoundedVec<T> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_seq(ListVisitor(PhantomData))
+    }
+}
+
+struct ListVisitor<T>(PhantomData<T>);
+
+impl<'de, T: Deserialize<'de>> Visitor<'de> for ListVisitor<T> {
+    type Value = BoundedVec<T>;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "a list of at most {PARTS_MAX}")
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<BoundedVec<T>, A::Error> {
+        let said = items.size_hint().unwrap_or(0);
+        if said > PARTS_MAX {
+            return Err(A::Error::invalid_length(said, &self));
+        }
+        let mut list = Vec::with_capacity(said.min(256));
+        while let Some(item) = items.next_element()? {
+            if list.len() == PARTS_MAX {
+                return Err(A::Error::invalid_length(list.len(), &self));
+            }
+            list.push(item);
+        }
+        Ok(BoundedVec(list))
+    }
+}

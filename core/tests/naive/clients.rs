@@ -1,0 +1,536 @@
+//! What the clients know, and the commands that drawn steps mean for them.
+
+mod callers;
+mod claims;
+mod invalid;
+mod metadata;
+mod servers;
+
+use crate::model::commands::make_other;
+use crate::observe::{Known, Observation};
+use crate::strategy::{Again, Ask, Asked, Sender};
+use bytes::Bytes;
+use callers::Caller;
+use claims::{after_of, grace_of, ttl_of};
+use servers::Named;
+use tenure_core::base::ids::{Boot, ChangeId, Fence, NodeId, SessionId, TicketId, Version, ZoneId};
+use tenure_core::base::level::Level;
+use tenure_core::config::{Access, Change};
+use tenure_core::protocol::answer::{Answer, Event, Grant};
+use tenure_core::protocol::command::{
+    Cause, Client, Command, CommandId, Configure, Force, Kill, Mode, Operation, Validity,
+};
+use tenure_core::protocol::key::{Key, Value};
+use tenure_core::protocol::lock_set::Parts;
+
+/// Drawn numbers from here on mean the grant that is being changed.
+const CHANGES: u8 = 5;
+
+/// How many tickets are read after each entry.
+const TICKETS_ASKED: usize = 24;
+
+/// What a renewal can name of a lease.
+pub(crate) struct Lease {
+    pub(crate) place: (ZoneId, Fence),
+    pub(crate) ends: u64,
+    pub(crate) renewals: u32,
+}
+
+pub(crate) struct Book {
+    pub(crate) known: Known,
+    level: Level,
+    window: u64,
+    /// The living grants are the last ones.
+    grants: Vec<Grant>,
+    living: usize,
+    leases: Vec<Lease>,
+    /// The requests for waiting claims.
+    requests: Vec<(TicketId, CommandId)>,
+    /// The waiting claims of clients that can ask again, and the answers with their grants.
+    named_tickets: Vec<(TicketId, Option<SessionId>)>,
+    named_grants: Vec<Named>,
+    /// The waiting claims without an offer.
+    waiting: Vec<(ZoneId, Key, TicketId)>,
+    /// The versions of what is written on locks.
+    written: Vec<(ZoneId, Key, Version)>,
+    /// The last known change of the configuration.
+    configured: ChangeId,
+    /// The last grant that an operator revoked, or that waits for a conversion.
+    changes: Option<(ZoneId, Fence)>,
+    /// Conversions of grants that live with a session, made by any client.
+    converts: Vec<(ZoneId, TicketId, SessionId)>,
+    callers: Vec<Caller>,
+    sent: Vec<Command>,
+    command_ids: u64,
+    names: u128,
+}
+
+impl Book {
+    pub(crate) fn new(zones: &[ZoneId], window: u64, level: Level) -> Self {
+        let path = |path| Key::from_path(path).expect("a path");
+        let pairs = [
+            ("env", Value::String("prod".to_owned())),
+            ("shard", Value::U8(1)),
+        ];
+        let pairs = Key::from_pairs(&pairs).expect("pairs");
+        Self {
+            known: Known {
+                zones: zones.to_vec(),
+                keys: vec![path("a"), path("b"), path("pool"), pairs],
+                ..Known::default()
+            },
+            level,
+            window,
+            grants: Vec::new(),
+            leases: Vec::new(),
+            requests: Vec::new(),
+            named_tickets: Vec::new(),
+            named_grants: Vec::new(),
+            living: 0,
+            waiting: Vec::new(),
+            written: Vec::new(),
+            configured: ChangeId::new(0),
+            changes: None,
+            converts: Vec::new(),
+            callers: Vec::new(),
+            sent: Vec::new(),
+            command_ids: 0,
+            names: 0,
+        }
+    }
+
+    /// Sorts the living grants and sessions to the end, where they are drawn first.
+    pub(crate) fn look(&mut self, at: &Observation, leases: Vec<Lease>) {
+        self.leases = leases;
+        let holds = |zone: ZoneId, fence: Fence| {
+            let here = at.locks.iter().filter(|(of, _)| *of == zone);
+            let mut holders = here.flat_map(|(_, lock)| &lock.holders);
+            holders.any(|holder| holder.fence == fence)
+        };
+        let lives = |grant: &Grant| holds(grant.zone, grant.fence);
+        self.grants.sort_by_key(lives);
+        self.living = self.grants.iter().filter(|grant| lives(grant)).count();
+        let lines = at.locks.iter().flat_map(|(zone, lock)| {
+            let line = at.line(*zone, &lock.key).into_iter();
+            line.map(|id| (*zone, lock.key.clone(), id))
+        });
+        self.waiting = lines.collect();
+        let written = at.locks.iter().filter_map(|(zone, lock)| {
+            let card = lock.card.as_ref()?;
+            Some((*zone, lock.key.clone(), card.version))
+        });
+        self.written = written.collect();
+        self.look_at_callers(at);
+        self.known.tickets.sort_by_key(|(zone, id)| {
+            let view = at.ticket(*zone, *id);
+            (view.is_some(), view.is_some_and(|view| view.offered))
+        });
+    }
+
+    /// Updates what the clients know from the events of an entry.
+    pub(crate) fn hear(&mut self, commands: &[Command], events: &[Event]) {
+        self.hear_named(commands, events);
+        for event in events {
+            match event {
+                Event::Answered { command_id, answer } => {
+                    let asked = commands
+                        .iter()
+                        .find(|command| command.command_id == *command_id);
+                    if let Some(asked) = asked {
+                        self.hear_answer(asked, answer);
+                    }
+                }
+                Event::Ended {
+                    answer: Answer::Granted(grant),
+                    ..
+                } => self.hear_grant(grant),
+                Event::Ended { .. }
+                | Event::Offered { .. }
+                | Event::PassedOver { .. }
+                | Event::Lost { .. }
+                | Event::Revoked { .. }
+                | Event::SessionExpired { .. }
+                | Event::SessionKilled { .. } => {}
+            }
+        }
+    }
+
+    fn hear_answer(&mut self, asked: &Command, answer: &Answer) {
+        match answer {
+            Answer::Granted(grant) => self.hear_grant(grant),
+            Answer::Offered { ticket } => self.requests.push((*ticket, asked.command_id)),
+            Answer::Queued { ticket, .. } => {
+                self.hear_ticket(asked.zone, *ticket);
+                self.requests.push((*ticket, asked.command_id));
+                if let Operation::Convert(convert) = &asked.operation {
+                    self.changes = Some((asked.zone, convert.fence));
+                    let session = self.session_with(asked.zone, convert.fence);
+                    let converts = session.map(|id| (asked.zone, *ticket, id));
+                    self.converts.extend(converts);
+                }
+            }
+            Answer::Forced {
+                fence, hard: false, ..
+            } => self.changes = Some((asked.zone, *fence)),
+            Answer::Configured { mark } => self.configured = self.configured.max(mark.change),
+            Answer::SessionOpened { session, .. } => self.hear_session(asked, *session),
+            _ => {}
+        }
+    }
+
+    /// The session with which a grant lives.
+    fn session_with(&self, zone: ZoneId, fence: Fence) -> Option<SessionId> {
+        let mut all = self.grants.iter();
+        let found = all.find(|one| (one.zone, one.fence) == (zone, fence));
+        found.and_then(|grant| grant.session)
+    }
+
+    fn hear_grant(&mut self, grant: &Grant) {
+        let known = |one: &Grant| (one.zone, one.fence) == (grant.zone, grant.fence);
+        if !self.grants.iter().any(known) {
+            self.grants.push(grant.clone());
+        }
+    }
+
+    fn hear_ticket(&mut self, zone: ZoneId, ticket: TicketId) {
+        if self.known.tickets.contains(&(zone, ticket)) {
+            return;
+        }
+        self.known.tickets.push((zone, ticket));
+        if self.known.tickets.len() > TICKETS_ASKED {
+            self.known.tickets.remove(0);
+        }
+    }
+
+    fn hear_session(&mut self, asked: &Command, session: SessionId) {
+        let zone = asked.zone;
+        let threads = matches!(
+            asked.operation,
+            Operation::OpenSession { threads: true, .. }
+        );
+        if self.known.sessions.contains(&(zone, session)) {
+            return;
+        }
+        self.known.sessions.push((zone, session));
+        self.callers.push(Caller::new(zone, session, threads));
+    }
+
+    /// The command that a drawn request means in an entry of this time. `None` if nothing exists
+    /// yet that it could refer to.
+    pub(crate) fn command(&mut self, asked: &Asked, now: u64) -> Option<Command> {
+        let ask = &asked.ask;
+        if let Ask::Forwarded { nth } = ask {
+            return self.nth_sent(*nth).cloned();
+        }
+        let mut command = match ask {
+            Ask::Again { nth, how } => self.again(*nth, how)?,
+            _ => self.request(ask)?,
+        };
+        if self.is_busy(&command) {
+            return None;
+        }
+        let command_id = self.command_id(ask);
+        // Only the server that took a request reports that its client is gone.
+        let node = match command.operation {
+            Operation::Unheard { .. } => command.command_id.node,
+            _ => command_id.node,
+        };
+        command.command_id = CommandId { node, ..command_id };
+        self.set_times(&mut command, asked, now);
+        self.sent.push(command.clone());
+        Some(command)
+    }
+
+    fn request(&mut self, ask: &Ask) -> Option<Command> {
+        Some(match ask {
+            Ask::Acquire(claim) => self.claim(claim),
+            Ask::Release { .. }
+            | Ask::Transfer { .. }
+            | Ask::Renew { .. }
+            | Ask::Convert { .. }
+            | Ask::Force { .. } => return self.about_a_grant(ask),
+            Ask::Cancel { sender, ticket } => {
+                let (zone, ticket) = self.ticket(*ticket)?;
+                self.from(sender, zone, Operation::Cancel { ticket })
+            }
+            Ask::Confirm { ticket, .. } => {
+                let (zone, ticket) = self.ticket(*ticket)?;
+                self.from(&Sender::Anonymous, zone, Operation::Confirm { ticket })
+            }
+            Ask::Left {
+                ticket,
+                by,
+                last,
+                returns,
+            } => {
+                let (zone, ticket) = self.ticket(*ticket)?;
+                let left = Operation::CallerLeft {
+                    ticket,
+                    last: self.last_request(ticket, *by, *last)?,
+                    returns: *returns,
+                };
+                self.from(&Sender::Anonymous, zone, left)
+            }
+            Ask::Unheard { answer } => return self.unheard(*answer),
+            Ask::Open { .. }
+            | Ask::KeepAlive { .. }
+            | Ask::Detach { .. }
+            | Ask::Close { .. }
+            | Ask::Kill { .. } => return self.about_a_session(ask),
+            Ask::Resize {
+                sender,
+                zone,
+                key,
+                capacity,
+            } => {
+                // Mostly the lock that is shared by permits.
+                let key = self.known.keys[if *key < 6 { 2 } else { usize::from(*key) % 4 }].clone();
+                let capacity = u32::from(*capacity);
+                self.from(sender, zone_of(*zone), Operation::Resize { key, capacity })
+            }
+            Ask::Write(writing) => return self.write(writing),
+            Ask::Access(drawn) => command(zone_of(0), Client::None, self.access(*drawn)),
+            Ask::Pass {
+                sender,
+                grant,
+                key,
+                fence,
+            } => {
+                let (zone, pass) = self.pass(*grant, *key, *fence)?;
+                self.from(sender, zone, pass)
+            }
+            Ask::Wrong { sender, what } => self.wrong(sender, *what),
+            Ask::Again { .. } | Ask::Forwarded { .. } => return None,
+        })
+    }
+
+    fn about_a_grant(&mut self, ask: &Ask) -> Option<Command> {
+        Some(match ask {
+            Ask::Release {
+                sender,
+                grant,
+                key,
+                all,
+            } => {
+                let (zone, fence, key) = self.grant(*grant, *key)?;
+                let all = *all;
+                self.from(sender, zone, Operation::Release { key, fence, all })
+            }
+            Ask::Transfer {
+                sender,
+                grant,
+                key,
+                ticket,
+            } => {
+                let (zone, transfer) = self.heir(*grant, *key, *ticket)?;
+                self.from(sender, zone, transfer)
+            }
+            Ask::Renew {
+                sender, grant, ttl, ..
+            } => {
+                let (zone, fence, key) = self.grant(*grant, 0)?;
+                let ttl_ms = ttl.map(ttl_of);
+                self.from(sender, zone, Operation::Renew { key, fence, ttl_ms })
+            }
+            Ask::Convert {
+                sender,
+                grant,
+                parts,
+                wait,
+            } => {
+                let (zone, convert) = self.convert(*grant, parts, *wait)?;
+                self.from(sender, zone, Operation::Convert(convert))
+            }
+            Ask::Force {
+                sender,
+                grant,
+                key,
+                after,
+            } => {
+                // Operators often revoke a grant that is revoked already or being converted.
+                let grant = match (after, grant) {
+                    (Some(_), 3..=5) => CHANGES,
+                    _ => *grant,
+                };
+                let (zone, fence, key) = self.grant(grant, *key)?;
+                let force = Force {
+                    key,
+                    fence,
+                    after_ms: after.map(after_of),
+                    cause: cause("it hangs"),
+                };
+                self.from(sender, zone, Operation::Force(force))
+            }
+            _ => return None,
+        })
+    }
+
+    fn about_a_session(&mut self, ask: &Ask) -> Option<Command> {
+        Some(match ask {
+            Ask::Open {
+                sender,
+                zone,
+                ttl,
+                name,
+                threads,
+                grace,
+            } => {
+                let identifier = [Bytes::new(), Bytes::from(vec![b'0' + name])];
+                let open = Operation::OpenSession {
+                    ttl_ms: 4 * ttl_of(1 + *ttl),
+                    identifier: identifier[usize::from(*name > 0)].clone(),
+                    threads: *threads,
+                    grace_ms: grace.map(grace_of),
+                };
+                self.from(sender, zone_of(*zone), open)
+            }
+            Ask::KeepAlive { session, .. } => {
+                let (zone, session) = self.session(*session)?;
+                self.from(&Sender::Anonymous, zone, Operation::KeepAlive { session })
+            }
+            Ask::Detach { session, .. } => {
+                let (zone, session) = self.session(*session)?;
+                self.from(&Sender::Anonymous, zone, Operation::Detach { session })
+            }
+            Ask::Close { sender, session } => {
+                let (zone, session) = self.session(*session)?;
+                self.from(sender, zone, Operation::CloseSession { session })
+            }
+            Ask::Kill { sender, session } => {
+                let (zone, session) = self.session(*session)?;
+                let cause = cause("it hangs");
+                self.from(sender, zone, Operation::Kill(Kill { session, cause }))
+            }
+            _ => return None,
+        })
+    }
+
+    /// Sends an earlier request again under its name, or another request under that name.
+    fn again(&self, nth: u8, how: &Again) -> Option<Command> {
+        let mut command = self.nth_sent(nth)?.clone();
+        match how {
+            Again::Same => {}
+            Again::OtherWait => match &mut command.operation {
+                Operation::Acquire(claim) => claim.wait_ms += 1000,
+                Operation::Convert(convert) => convert.wait_ms += 1000,
+                _ => return None,
+            },
+            Again::OtherLocks => match &mut command.operation {
+                Operation::Acquire(claim) if claim.any.is_some() => {
+                    claim.any = Some(nth);
+                    claim.parts = Parts::one(self.known.keys[1].clone(), Mode::Exclusive);
+                }
+                _ => return None,
+            },
+            Again::OtherRequest => make_other(&mut command.operation, &self.known.keys)?,
+        }
+        Some(command)
+    }
+
+    /// The zone is open most of the time. Otherwise little else would happen.
+    fn access(&self, drawn: u8) -> Operation {
+        let access = match drawn {
+            0 => Access::Draining,
+            1 => Access::Frozen,
+            _ => Access::Open,
+        };
+        let name = "default".to_owned();
+        Operation::Configure(Configure {
+            expect: self.configured,
+            by: "olga".to_owned(),
+            change: Change::Access { name, access },
+        })
+    }
+
+    /// One of the last grants, the one that is being changed, an old one, or one that never
+    /// existed. It is named by one of its keys or by another key.
+    fn grant(&self, nth: u8, key: u8) -> Option<(ZoneId, Fence, Key)> {
+        let count = self.grants.len();
+        let changes = |one: &Grant| Some((one.zone, one.fence)) == self.changes;
+        let back = match nth {
+            CHANGES => self.grants.iter().rev().position(changes).unwrap_or(5),
+            0..CHANGES => usize::from(nth) % self.living.max(1),
+            _ => count / 2,
+        };
+        let grant = self
+            .grants
+            .get(count.checked_sub(1 + back % count.max(1))?)?;
+        let never = Fence::new(grant.fence.get() + (1 << 40));
+        let fence = if nth == 7 { never } else { grant.fence };
+        let key = match key {
+            7 => self.known.keys[0].clone(),
+            _ => {
+                let mut parts = grant.parts.iter();
+                parts
+                    .nth(usize::from(key) % grant.parts.count())?
+                    .key
+                    .clone()
+            }
+        };
+        Some((grant.zone, fence, key))
+    }
+
+    fn ticket(&self, nth: u8) -> Option<(ZoneId, TicketId)> {
+        self.known
+            .tickets
+            .iter()
+            .rev()
+            .nth(usize::from(nth))
+            .copied()
+    }
+
+    /// Mostly a lock for which a client waits, and the ticket of that client.
+    fn heir(&self, grant: u8, key: u8, ticket: u8) -> Option<(ZoneId, Operation)> {
+        let nth = usize::from(ticket).checked_rem(self.waiting.len());
+        let found = nth.filter(|_| grant < CHANGES).and_then(|nth| {
+            let (zone, key, to) = self.waiting[nth].clone();
+            let living = self.grants.iter().rev().take(self.living);
+            let has = |one: &&Grant| one.zone == zone && one.parts.of(&key).is_some();
+            let holders: Vec<Fence> = living.filter(has).map(|one| one.fence).collect();
+            let fence = holders[usize::from(grant).checked_rem(holders.len())?];
+            Some((zone, Operation::Transfer { key, fence, to }))
+        });
+        found.or_else(|| {
+            let (zone, fence, key) = self.grant(grant, key)?;
+            let (_, to) = self.ticket(ticket)?;
+            Some((zone, Operation::Transfer { key, fence, to }))
+        })
+    }
+
+    fn nth_sent(&self, nth: u8) -> Option<&Command> {
+        self.sent.iter().rev().nth(usize::from(nth))
+    }
+}
+
+/// A command that has not reached a server yet.
+pub(crate) const fn command(zone: ZoneId, client: Client, operation: Operation) -> Command {
+    let command_id = CommandId {
+        node: NodeId::new(1),
+        boot: Boot::new(1),
+        seq: 0,
+    };
+    Command {
+        validity: Validity::ALWAYS,
+        zone,
+        principal: Bytes::new(),
+        client,
+        command_id,
+        operation,
+    }
+}
+
+/// Mostly the first zone, and rarely one for which there is no room.
+const fn zone_of(drawn: u8) -> ZoneId {
+    ZoneId::new(match drawn {
+        0..=29 => 0,
+        30..=38 => 1,
+        _ => 2,
+    })
+}
+
+pub(crate) fn cause(reason: &str) -> Cause {
+    Cause {
+        by: "olga".to_owned(),
+        reason: reason.to_owned(),
+    }
+}

@@ -1,0 +1,128 @@
+//! The clients that send requests.
+
+use super::{Book, command};
+use crate::observe::Observation;
+use crate::strategy::{Number, Sender};
+use tenure_core::base::ids::{RequestId, RequestSeq, SessionId, ZoneId};
+use tenure_core::protocol::command::{Client, Command, Operation};
+
+/// A client with a session.
+pub(super) struct Caller {
+    zone: ZoneId,
+    id: SessionId,
+    lives: bool,
+    threads: bool,
+    /// Whether one of its claims waits, or may wait after this entry.
+    waits: bool,
+    next: u64,
+    done: u64,
+}
+
+impl Caller {
+    pub(super) const fn new(zone: ZoneId, id: SessionId, threads: bool) -> Self {
+        Self {
+            zone,
+            id,
+            lives: true,
+            threads,
+            waits: false,
+            next: 1,
+            done: 0,
+        }
+    }
+}
+
+impl Book {
+    pub(super) fn look_at_callers(&mut self, at: &Observation) {
+        for caller in &mut self.callers {
+            let waiting = at.tickets.iter().map(|(.., view)| view.session);
+            caller.lives = at.sessions.contains(&(caller.zone, caller.id));
+            let mut converts = self.converts.iter();
+            caller.waits = waiting.into_iter().any(|id| id == Some(caller.id))
+                || converts.any(|(zone, ticket, id)| {
+                    *id == caller.id && at.ticket(*zone, *ticket).is_some()
+                });
+        }
+        self.callers.sort_by_key(|caller| caller.lives);
+    }
+
+    /// Marks clients with one thread as waiting. Returns whether one of them waited already. Then
+    /// it takes nothing more, and no other client converts its grants.
+    pub(super) fn is_busy(&mut self, command: &Command) -> bool {
+        let converted = match &command.operation {
+            Operation::Acquire(_) => None,
+            Operation::Convert(convert) => self.session_with(command.zone, convert.fence),
+            _ => return false,
+        };
+        let asks = match command.client {
+            Client::Session { id, .. } => Some(id),
+            Client::None | Client::Key(_) => None,
+        };
+        let these = self.callers.iter_mut().filter(|one| {
+            !one.threads && one.zone == command.zone && [asks, converted].contains(&Some(one.id))
+        });
+        let mut was_busy = false;
+        for one in these {
+            was_busy |= core::mem::replace(&mut one.waits, true);
+        }
+        was_busy
+    }
+
+    /// A command of this client. Sessions send requests in their own zone.
+    pub(super) fn from(&mut self, sender: &Sender, zone: ZoneId, operation: Operation) -> Command {
+        let client = self.client(sender, zone);
+        command(zone, client, operation)
+    }
+
+    pub(super) fn client(&mut self, sender: &Sender, zone: ZoneId) -> Client {
+        match sender {
+            Sender::Anonymous => Client::None,
+            Sender::Named => {
+                self.names += 1;
+                Client::Key(RequestId::new(self.names))
+            }
+            Sender::Session { nth, number } => self.number(*nth, number, zone),
+        }
+    }
+
+    fn number(&mut self, nth: u8, number: &Number, zone: ZoneId) -> Client {
+        let Some(caller) = self.caller(nth, |caller| caller.zone == zone) else {
+            return Client::None;
+        };
+        let caller = &mut self.callers[caller];
+        let seq = match number {
+            Number::Beyond => caller.done + self.window + 1,
+            Number::Confirmed if caller.done > 0 => caller.done,
+            Number::Confirmed => caller.next,
+            Number::Next { unconfirmed } => {
+                let seq = caller.next;
+                caller.next += 1;
+                let done = (seq - 1).saturating_sub(u64::from(*unconfirmed));
+                caller.done = caller.done.max(done);
+                seq
+            }
+        };
+        Client::Session {
+            id: caller.id,
+            seq: RequestSeq::new(seq),
+            done_through: RequestSeq::new(caller.done),
+        }
+    }
+
+    /// Mostly one of the living clients, and otherwise the last one that died.
+    fn caller(&self, nth: u8, which: impl Fn(&Caller) -> bool) -> Option<usize> {
+        let all = self.callers.iter().enumerate().rev();
+        let these: Vec<(usize, &Caller)> = all.filter(|(_, caller)| which(caller)).collect();
+        let living = these.iter().filter(|(_, caller)| caller.lives).count();
+        let at = match nth {
+            0..=6 => usize::from(nth).checked_rem(living)?,
+            _ => living,
+        };
+        Some(these.get(at)?.0)
+    }
+
+    pub(super) fn session(&self, nth: u8) -> Option<(ZoneId, SessionId)> {
+        let caller = &self.callers[self.caller(nth, |_| true)?];
+        Some((caller.zone, caller.id))
+    }
+}

@@ -1,0 +1,153 @@
+//! The claims and conversions that drawn numbers mean.
+
+use super::metadata::tags_of;
+use super::{Book, command, zone_of};
+use crate::strategy::Claim;
+use bytes::Bytes;
+use tenure_core::base::ids::ZoneId;
+use tenure_core::base::limits::{GRACE_MS_MIN, PRIORITY_MAX};
+use tenure_core::protocol::command::{Acquire, Client, Command, Convert, Life, Mode, Operation};
+use tenure_core::protocol::lock_set::{Part, Parts};
+
+impl Book {
+    pub(super) fn claim(&mut self, claim: &Claim) -> Command {
+        let mut parts: Vec<Part> = Vec::new();
+        // A re-entrant claim has one lock of few, since two such claims seldom meet otherwise.
+        let enters = claim.reentrant && (3..6).contains(&claim.life);
+        let any = Some(claim.any).filter(|nth| *nth < ANY && !enters);
+        let (few, keys, shares) = if enters { (1, 2, 8) } else { (4, 4, u8::MAX) };
+        for (key, share) in claim.parts.iter().take(few) {
+            let (key, share) = (&(key % keys), &(share % shares));
+            let mode = match mode_of(*key, *share) {
+                // A claim for any lock can't use permits.
+                Mode::Permits { .. } if any.is_some() => Mode::Exclusive,
+                mode => mode,
+            };
+            let key = self.known.keys[usize::from(*key)].clone();
+            if parts.iter().all(|part| part.key != key) {
+                parts.push(Part { key, mode });
+            }
+        }
+        let zone = zone_of(claim.zone);
+        let client = self.client(&claim.sender, zone);
+        let in_session = matches!(client, Client::Session { .. });
+        // Static grants with a key may have no client that knows of them.
+        let named = matches!(client, Client::Key(_));
+        let life = match claim.life {
+            0 => Life::Static,
+            1..=3 if named => Life::Static,
+            1 | 2 => Life::Lease {
+                ttl_ms: ttl_of(claim.life),
+            },
+            6.. => Life::Fixed {
+                ms: ttl_of(claim.life),
+            },
+            _ if in_session => Life::Session,
+            _ => Life::Lease {
+                ttl_ms: ttl_of(claim.life),
+            },
+        };
+        let by_number = parts
+            .iter()
+            .any(|part| matches!(part.mode, Mode::Permits { .. }));
+        let claim = Acquire {
+            parts: Parts::new(parts).expect("a claim"),
+            life,
+            wait_ms: wait_of(claim.wait),
+            holder: Bytes::from(format!("holder {}", self.command_ids + 1)),
+            reentrant: enters && life == Life::Session && !by_number,
+            delay_ms: delay_of(claim.delay),
+            priority: priority_of(claim.priority),
+            tolerates: tags_of(claim.tolerates),
+            any,
+        };
+        command(zone, client, Operation::Acquire(claim))
+    }
+
+    /// Keys of a grant, and rarely one that it does not have.
+    pub(super) fn convert(
+        &self,
+        grant: u8,
+        parts: &[(u8, u8)],
+        wait: u8,
+    ) -> Option<(ZoneId, Convert)> {
+        let (zone, fence, _) = self.grant(grant, 0)?;
+        let mut changed: Vec<Part> = Vec::new();
+        for (nth, share) in parts {
+            let (.., key) = self.grant(grant, if *nth > 3 { 7 } else { *nth })?;
+            let at = self.known.keys.iter().position(|known| *known == key)?;
+            let mode = mode_of(u8::try_from(at).ok()?, *share);
+            if changed.iter().all(|part| part.key != key) {
+                changed.push(Part { key, mode });
+            }
+        }
+        let convert = Convert {
+            fence,
+            parts: Parts::new(changed).ok()?,
+            wait_ms: wait_of(wait),
+        };
+        Some((zone, convert))
+    }
+}
+
+/// Numbers below this mean a claim for any of the locks, and the first one to try.
+const ANY: u8 = 4;
+
+const fn wait_of(drawn: u8) -> u64 {
+    [0, 0, 700, 3000, 9000, 60_000, 300_000, 900_000][drawn as usize % 8]
+}
+
+/// Half of the claims have no priority.
+const fn priority_of(drawn: u8) -> u8 {
+    match drawn {
+        0..=2 => 1,
+        3 => 2,
+        4 => 3,
+        5 => PRIORITY_MAX,
+        _ => 0,
+    }
+}
+
+/// Mostly none. While a lock delay lasts, little else happens.
+const fn delay_of(drawn: u8) -> u64 {
+    match drawn {
+        0 | 1 => 400,
+        2 => 3000,
+        3 => 20_000,
+        _ => 0,
+    }
+}
+
+pub(super) const fn ttl_of(drawn: u8) -> u64 {
+    [500, 1200, 3000, 10_000, 30_000, 600_000][drawn as usize % 6]
+}
+
+/// Some are longer than the ttl of a session.
+pub(super) const fn grace_of(drawn: u8) -> u64 {
+    [GRACE_MS_MIN, 6000, 20_000][drawn as usize % 3]
+}
+
+/// How long a holder may keep a revoked lock: from less than it may believe to more than any ttl.
+pub(super) const fn after_of(drawn: u8) -> u64 {
+    [0, 300, 2000, 6000, 20_000, 150_000][drawn as usize % 6]
+}
+
+/// Mostly exclusive and shared, with permits for one key, and sometimes any mode.
+const fn mode_of(key: u8, drawn: u8) -> Mode {
+    match (key, drawn) {
+        (_, 15) => Mode::Permits { n: 1, capacity: 3 },
+        (_, 14) => Mode::ProtectedWrite,
+        (2, 13) => Mode::Shared,
+        (2, 12) => Mode::Permits { n: 1, capacity: 4 },
+        (2, 0..=11) => Mode::Permits {
+            n: 1 + drawn as u32 % 3,
+            capacity: 3,
+        },
+        (3, 13) => Mode::Null,
+        (3, 12) => Mode::ConcurrentRead,
+        (3, 11) => Mode::ConcurrentWrite,
+        (3, 9 | 10) => Mode::ProtectedWrite,
+        (_, 0..=5) => Mode::Exclusive,
+        _ => Mode::Shared,
+    }
+}

@@ -1,0 +1,119 @@
+//! Invalid requests, each with a single error.
+
+use super::{Book, cause, zone_of};
+use crate::strategy::{Sender, WRONGS};
+use bytes::Bytes;
+use tenure_core::base::ids::{Fence, SessionId};
+use tenure_core::base::limits::{
+    FIXED_MS_MAX, GRACE_MS_MIN, LOCK_DELAY_MS_MAX, PERMITS_MAX, PRIORITY_MAX, TTL_MS_MAX,
+    TTL_MS_MIN, VALUE_BYTES_MAX, WAIT_MS_MAX,
+};
+use tenure_core::protocol::command::{
+    Acquire, Command, Convert, Force, Life, Mode, Operation, Write,
+};
+use tenure_core::protocol::key::Key;
+use tenure_core::protocol::lock_set::Parts;
+
+/// The number of invalid claims, which come first.
+const CLAIMS: u8 = 15;
+
+/// An invalid claim that needs a session.
+const OF_NO_SESSION: u8 = 8;
+
+impl Book {
+    pub(super) fn wrong(&mut self, sender: &Sender, what: u8) -> Command {
+        let key = self.known.keys[0].clone();
+        let operation = if what < CLAIMS {
+            Operation::Acquire(wrong_claim(key, what))
+        } else {
+            wrong_operation(key, what)
+        };
+        let sender = if what == OF_NO_SESSION {
+            &Sender::Anonymous
+        } else {
+            sender
+        };
+        self.from(sender, zone_of(0), operation)
+    }
+}
+
+fn wrong_claim(key: Key, what: u8) -> Acquire {
+    let mut claim = Acquire::of(Parts::one(key.clone(), Mode::Exclusive), Life::Static);
+    let lease = |ttl_ms| Life::Lease { ttl_ms };
+    let fixed = |ms| Life::Fixed { ms };
+    match what {
+        0 => claim.life = lease(TTL_MS_MIN - 1),
+        1 => claim.life = lease(TTL_MS_MAX + 1),
+        2 => claim.wait_ms = WAIT_MS_MAX + 1,
+        3 => claim.parts = permits(key, 0, 3),
+        4 => claim.parts = permits(key, 4, 3),
+        5 => claim.parts = permits(key, 1, PERMITS_MAX + 1),
+        6 => claim.reentrant = true,
+        7 => claim.holder = Bytes::from(vec![b'h'; 129]),
+        OF_NO_SESSION => claim.life = Life::Session,
+        9 => claim.delay_ms = LOCK_DELAY_MS_MAX + 1,
+        10 => claim.priority = PRIORITY_MAX + 1,
+        11 => claim.life = fixed(TTL_MS_MIN - 1),
+        12 => claim.life = fixed(FIXED_MS_MAX + 1),
+        13 => {
+            claim.parts = permits(key, 1, 3);
+            claim.any = Some(0);
+        }
+        _ => {
+            claim.life = Life::Session;
+            claim.reentrant = true;
+            claim.any = Some(0);
+        }
+    }
+    claim
+}
+
+fn wrong_operation(key: Key, what: u8) -> Operation {
+    let fence = Fence::new(1);
+    let force = |key, reason, after_ms| {
+        Operation::Force(Force {
+            key,
+            fence,
+            after_ms,
+            cause: cause(reason),
+        })
+    };
+    let write = |key, value| {
+        Operation::Write(Write {
+            key,
+            fence: None,
+            expect: None,
+            value,
+            labels: None,
+            taints: None,
+        })
+    };
+    match what - CLAIMS {
+        0 => force(key, "", None),
+        1 => force(key, "it hangs", Some(WAIT_MS_MAX + 1)),
+        2 => Operation::Convert(Convert {
+            fence,
+            parts: permits(key, 4, 3),
+            wait_ms: 0,
+        }),
+        3 => Operation::Resize { key, capacity: 0 },
+        4 => write(key, None),
+        5 => Operation::OpenSession {
+            ttl_ms: TTL_MS_MAX,
+            identifier: Bytes::new(),
+            threads: true,
+            grace_ms: Some(GRACE_MS_MIN - 1),
+        },
+        // Invalid only if a client sends it. Servers send it without one.
+        6 => Operation::Detach {
+            session: SessionId::new(1),
+        },
+        _ => write(key, Some(Bytes::from(vec![b'v'; VALUE_BYTES_MAX + 1]))),
+    }
+}
+
+const _: () = assert!(WRONGS == CLAIMS + 8);
+
+fn permits(key: Key, n: u32, capacity: u32) -> Parts {
+    Parts::one(key, Mode::Permits { n, capacity })
+}

@@ -1,0 +1,197 @@
+//! Promises about grants that are converted, and about those that operators take.
+
+use super::{Broken, Checked, Held, Ledger, Step, Waiting, hold};
+use crate::model::{compatible, covers};
+use tenure_core::base::ids::{Fence, ZoneId};
+use tenure_core::protocol::answer::Grant;
+use tenure_core::protocol::command::{Command, Convert, Mode, Operation};
+use tenure_core::protocol::key::Key;
+use tenure_core::protocol::lock_set::{Part, Parts};
+
+impl Ledger {
+    /// Records a change to less, or to as much. It keeps the fence.
+    pub(super) fn hear_less(&mut self, command: &Command, fence: Fence) -> Checked {
+        let shown = || format!("{command:?}");
+        let Operation::Convert(convert) = &command.operation else {
+            return hold(false, "a conversion needs a request", shown);
+        };
+        let held = self.held(command.zone, fence);
+        let Some(held) = held.filter(|_| fence == convert.fence) else {
+            return hold(false, "only what is held is converted", shown);
+        };
+        let less = is_no_more(&held.parts, &convert.parts);
+        held.parts = with(&held.parts, &convert.parts);
+        hold(less, "more has another fence", shown)
+    }
+
+    /// Records what a conversion waits for: the locks whose mode it changes.
+    pub(super) fn waits_to_change(
+        &mut self,
+        zone: ZoneId,
+        convert: &Convert,
+    ) -> Result<Parts, Broken> {
+        let shown = || format!("{convert:?}");
+        let once = self.converts(zone, convert.fence).is_none();
+        hold(once, "a grant is converted once at a time", shown)?;
+        let held = self.held(zone, convert.fence);
+        let Some(held) = held.filter(|held| !is_no_more(&held.parts, &convert.parts)) else {
+            return Err(Broken("a downgrade never waits", shown()));
+        };
+        Ok(changes(&held.parts, &convert.parts))
+    }
+
+    /// Records a change to more. It is a new grant with a higher fence than all before. It replaces
+    /// the old one for the rest of its time.
+    pub(super) fn hear_more(&mut self, old: Fence, asked: &Parts, grant: &Grant) -> Checked {
+        let shown = || format!("{old} is now {grant:?}");
+        let zone = grant.zone;
+        let at = self
+            .held
+            .iter()
+            .position(|held| (held.zone, held.fence) == (zone, old));
+        let Some(at) = at else {
+            return hold(false, "only what is held is converted", shown);
+        };
+        let mut held = self.held.remove(at);
+        self.hear_fence(grant)?;
+        hold(
+            held.wanted.is_none(),
+            "a revoked grant is not upgraded",
+            shown,
+        )?;
+        hold(
+            !is_no_more(&held.parts, asked),
+            "less keeps the fence",
+            shown,
+        )?;
+        self.anew
+            .push((zone, grant.fence, changes(&held.parts, asked)));
+        self.respects_delays(grant)?;
+        (held.fence, held.renewals) = (grant.fence, 0);
+        held.parts = with(&held.parts, asked);
+        let left = held
+            .ends
+            .map(|ends| ends.saturating_sub(self.now) / 1_000_000);
+        let same = grant.session == held.session
+            && grant.entered == held.entered
+            && modes(&grant.parts) == modes(&held.parts)
+            && (held.session.is_some() || grant.remaining_ms == left);
+        hold(same, "more lasts no longer, and is all the rest", shown)?;
+        self.held.push(held);
+        Ok(())
+    }
+
+    /// Checks that an operator took exactly the grant that it named. The session of the holder will
+    /// learn of it.
+    pub(super) fn hear_force(&mut self, step: &Step<'_>, held: &Held) -> Checked {
+        let mut commands = step.input.commands.iter();
+        let asked = commands.any(|command| {
+            let Operation::Force(force) = &command.operation else {
+                return false;
+            };
+            let here = command.zone == held.zone && held.parts.of(&force.key).is_some();
+            here && force.fence == held.fence && force.after_ms.is_none()
+        });
+        self.note_taken(held.session, held.fence);
+        hold(asked, "only what was looked at is taken", || {
+            format!("{}", held.fence)
+        })
+    }
+
+    pub(super) fn converts(&self, zone: ZoneId, fence: Fence) -> Option<&Waiting> {
+        let mut all = self.waiting.iter().filter(|one| one.zone == zone);
+        all.find(|one| one.converts == Some(fence))
+    }
+
+    /// Checks that no conversion waits for another one that is behind it.
+    pub(super) fn no_two_convert_for_ever(
+        &self,
+        step: &Step<'_>,
+        zone: ZoneId,
+        key: &Key,
+    ) -> Checked {
+        let line = step.after.line(zone, key);
+        let converts = self.waiting.iter().filter(|one| line.contains(&one.id));
+        let both = converts.filter_map(|one| {
+            let mut held = self.held.iter();
+            let held = held.find(|held| held.zone == zone && Some(held.fence) == one.converts)?;
+            Some((one.parts.of(key)?.mode, held.parts.of(key)?.mode))
+        });
+        let both: Vec<(Mode, Mode)> = both.collect();
+        let fine = both.iter().enumerate().all(|(at, (wanted, _))| {
+            let behind = both[at + 1..].iter();
+            match wanted {
+                // Others may be served before a conversion that is not the first, and release
+                // permits.
+                Mode::Permits { .. } if at > 0 => true,
+                Mode::Permits { n, .. } => {
+                    let kept = behind.map(|(_, held)| permits(*held)).sum::<u32>();
+                    n + kept <= capacity(step, zone, key)
+                }
+                _ => behind
+                    .into_iter()
+                    .all(|(_, held)| compatible(*held, *wanted)),
+            }
+        });
+        hold(fine || !step.settled, "no two convert for ever", || {
+            format!("{key}: {both:?}")
+        })
+    }
+}
+
+/// The capacity of a lock after this entry.
+fn capacity(step: &Step<'_>, zone: ZoneId, key: &Key) -> u32 {
+    let lock = step.after.lock(zone, key).into_iter();
+    let mut modes = lock.flat_map(|lock| lock.holders.iter().map(|holder| holder.mode));
+    modes
+        .find_map(|mode| match mode {
+            Mode::Permits { capacity, .. } => Some(capacity),
+            _ => None,
+        })
+        .expect("a converting client holds the lock")
+}
+
+const fn permits(mode: Mode) -> u32 {
+    match mode {
+        Mode::Permits { n, .. } => n,
+        _ => 0,
+    }
+}
+
+fn is_no_more(held: &Parts, asked: &Parts) -> bool {
+    asked.iter().all(|asked| {
+        let held = held.of(&asked.key).map(|part| part.mode);
+        held.is_some_and(|held| match (held, asked.mode) {
+            (Mode::Permits { n: held, .. }, Mode::Permits { n: asked, .. }) => asked <= held,
+            _ => covers(held, asked.mode),
+        })
+    })
+}
+
+/// The requested changes. The other locks are not waited for.
+fn changes(held: &Parts, asked: &Parts) -> Parts {
+    let held = modes(held);
+    let same = |part: &&Part| held.contains(&(&part.key, without_capacity(part.mode)));
+    let changed = asked.iter().filter(|part| !same(part)).cloned();
+    Parts::new(changed.collect()).expect("it asks for more")
+}
+
+fn with(held: &Parts, asked: &Parts) -> Parts {
+    let parts = held.iter().map(|part| asked.of(&part.key).unwrap_or(part));
+    Parts::new(parts.cloned().collect()).expect("a claim stays one")
+}
+
+/// The mode of each lock, without its capacity, which may change meanwhile.
+pub(super) fn modes(parts: &Parts) -> Vec<(&Key, Mode)> {
+    parts
+        .iter()
+        .map(|Part { key, mode }| (key, without_capacity(*mode)))
+        .collect()
+}
+
+pub(super) const fn without_capacity(mode: Mode) -> Mode {
+    match mode {
+        Mode::Permits { n, .. } => Mode::Permits { n, capacity: 0 },
+        _ => mode,
+    }
+}

@@ -1,0 +1,87 @@
+//! No deadlock: if all clients that can act release what they have, every claim is served.
+
+use super::{Checked, Held, Ledger, Step, Waiting, hold};
+use crate::model::compatible;
+use tenure_core::base::ids::{SessionId, TicketId, ZoneId};
+use tenure_core::protocol::command::Mode;
+use tenure_core::protocol::lock_set::{Part, Parts};
+
+impl Ledger {
+    pub(super) fn no_session_waits_for_itself(&self, step: &Step<'_>) -> Checked {
+        if !step.settled {
+            return Ok(());
+        }
+        for (zone, _) in &self.highest {
+            let stuck = self.stuck_tickets(*zone);
+            hold(stuck.is_empty(), "no session waits for itself", || {
+                format!("{stuck:?}")
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Claims and conversions that would wait for ever. Only a session with one thread keeps what
+    /// it holds while it waits. Otherwise another thread may release it, and any client with the
+    /// token can release a lease.
+    fn stuck_tickets(&self, zone: ZoneId) -> Vec<TicketId> {
+        let waiting = self.waiting.iter().filter(|one| one.zone == zone);
+        // A claim that has an offer, or was passed over, waits for no other client than its own.
+        let waiting = waiting.filter(|one| !one.offered && !one.callers.are_away);
+        let mut waiting: Vec<&Waiting> = waiting.collect();
+        loop {
+            let waits = |id: SessionId| waiting.iter().any(|one| one.session == Some(id));
+            let is_kept = |held: &&Held| {
+                let session = held.session.filter(|id| self.has_one_thread(*id));
+                session.is_some_and(waits)
+            };
+            // A static lock may come to live with its session while others wait for it already.
+            // That lasts as long as the session.
+            let held = self
+                .held
+                .iter()
+                .filter(|held| held.zone == zone && !held.is_static);
+            let kept: Vec<&Held> = held.filter(is_kept).collect();
+            let served = waiting.iter().position(|one| {
+                // A claim for any lock waits for no particular holder, and ends with its wait.
+                if one.any {
+                    return true;
+                }
+                let is_behind =
+                    |other: &&Waiting| other.stands_before(one) && shares(&other.parts, &one.parts);
+                let first = !waiting
+                    .iter()
+                    .any(|other| other.id != one.id && is_behind(other));
+                first && !kept.iter().any(|held| is_in_the_way(held, one))
+            });
+            match served {
+                Some(at) => waiting.remove(at),
+                None => return waiting.iter().map(|one| one.id).collect(),
+            };
+        }
+    }
+
+    fn has_one_thread(&self, id: SessionId) -> bool {
+        let mut all = self.sessions.iter();
+        all.any(|session| session.id == id && !session.threads)
+    }
+}
+
+fn is_in_the_way(held: &Held, of: &Waiting) -> bool {
+    let both = both(&held.parts, &of.parts);
+    let mut both = both.iter();
+    of.converts != Some(held.fence) && both.any(|(held, asked)| !compatible(*held, *asked))
+}
+
+fn shares(one: &Parts, other: &Parts) -> bool {
+    !both(one, other).is_empty()
+}
+
+/// The modes in which two claims want the locks that both name. Permits are in no deadlock.
+fn both(one: &Parts, other: &Parts) -> Vec<(Mode, Mode)> {
+    let both = one.iter().filter_map(|Part { key, mode }| {
+        let other = other.of(key)?.mode;
+        let by_number = matches!(other, Mode::Permits { .. });
+        (!by_number).then_some((*mode, other))
+    });
+    both.collect()
+}

@@ -1,0 +1,70 @@
+//! Promises about the lock delay: a lost grant keeps out for a while the claims that it kept out
+//! before, and no others.
+
+use super::{Checked, Held, Ledger, Step, hold};
+use crate::model::compatible;
+use tenure_core::base::ids::{Fence, ZoneId};
+use tenure_core::protocol::answer::Grant;
+use tenure_core::protocol::key::Key;
+use tenure_core::protocol::lock_set::Parts;
+
+/// A lost grant whose lock delay still lasts.
+pub(super) struct Kept {
+    zone: ZoneId,
+    fence: Fence,
+    parts: Parts,
+    pub(super) ends: u64,
+}
+
+impl Ledger {
+    /// Begins the lock delay of a lost grant.
+    pub(super) fn keep(&mut self, held: &Held) {
+        if held.delay_ms > 0 {
+            self.kept.push(Kept {
+                zone: held.zone,
+                fence: held.fence,
+                parts: held.parts.clone(),
+                ends: self.now + held.delay_ms * 1_000_000,
+            });
+        }
+    }
+
+    /// Checks that a new grant is compatible with the lost ones.
+    pub(super) fn respects_delays(&self, grant: &Grant) -> Checked {
+        let lasts = |kept: &&Kept| kept.zone == grant.zone && kept.ends > self.now;
+        for kept in self.kept.iter().filter(lasts) {
+            let fits = grant.parts.iter().all(|part| {
+                let lost = kept.parts.of(&part.key);
+                lost.is_none_or(|lost| compatible(lost.mode, part.mode))
+            });
+            hold(fits, "a lock delay keeps others out", || {
+                format!("{grant:?} beside {}, lost", kept.fence)
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Checks that each lock delay belongs to a lost grant, and is not longer than requested.
+    pub(super) fn what_is_kept_was_lost(&self, step: &Step<'_>) -> Checked {
+        let mut told: Vec<(ZoneId, Fence, &Key)> = Vec::new();
+        for kept in self.kept.iter().filter(|kept| kept.ends > self.now) {
+            told.extend(
+                kept.parts
+                    .iter()
+                    .map(|part| (kept.zone, kept.fence, &part.key)),
+            );
+        }
+        let mut seen: Vec<(ZoneId, Fence, &Key)> = Vec::new();
+        for (zone, lock) in &step.after.locks {
+            seen.extend(
+                lock.delays
+                    .iter()
+                    .map(|lost| (*zone, lost.fence, &lock.key)),
+            );
+        }
+        let agree = step.agrees(told.clone(), seen.clone());
+        hold(agree, "a lock delay begins with a loss, and ends", || {
+            format!("told {told:?}, seen {seen:?}")
+        })
+    }
+}

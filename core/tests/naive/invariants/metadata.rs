@@ -1,0 +1,122 @@
+//! What is written on a lock stays until it is overwritten, whichever client holds the lock. Taints
+//! keep new claims out.
+
+use super::{Checked, Ledger, Step, hold};
+use bytes::Bytes;
+use tenure_core::base::ids::{Fence, Version, ZoneId};
+use tenure_core::protocol::command::{Acquire, Command, Operation, Write};
+use tenure_core::protocol::key::Key;
+use tenure_core::protocol::lock_set::Part;
+use tenure_core::protocol::tags::Tags;
+use tenure_core::query::CardView;
+
+/// The value, labels and taints of a lock.
+pub(super) struct Written {
+    zone: ZoneId,
+    key: Key,
+    card: CardView,
+}
+
+impl Ledger {
+    pub(super) fn hear_written(&mut self, command: &Command, version: Version) -> Checked {
+        let shown = || format!("{command:?}: {version}");
+        let Operation::Write(write) = &command.operation else {
+            return hold(false, "only a write is answered as written", shown);
+        };
+        let (zone, key) = (command.zone, &write.key);
+        let holds = write.fence.is_none_or(|fence| {
+            let held = self.held(zone, fence);
+            held.is_some_and(|held| held.parts.of(key).is_some())
+        });
+        hold(holds, "a holder writes while it holds the lock", shown)?;
+        let card = self.card(zone, key).cloned();
+        let was = card.as_ref().map_or(0, |card| card.version.get());
+        let knew = write.expect.is_none_or(|seen| seen.get() == was);
+        hold(knew, "no writer undoes what it has not seen", shown)?;
+        self.written
+            .retain(|one| (one.zone, &one.key) != (zone, key));
+        let Some(card) = after(card, write, version) else {
+            return hold(version.get() == 0, "what is empty was never written", shown);
+        };
+        let new = version > self.newest;
+        self.newest = version;
+        let key = key.clone();
+        self.written.push(Written { zone, key, card });
+        hold(new, "versions only grow", shown)
+    }
+
+    /// Checks that neither time nor other commands change what is written.
+    pub(super) fn what_is_written_stays(&self, step: &Step<'_>) -> Checked {
+        for (zone, lock) in &step.after.locks {
+            let gate = self.gate(*zone, &lock.key);
+            // A gate is shown with the value, and also without one.
+            let alone = (gate != NOTHING.gate).then_some(NOTHING);
+            let written = self.card(*zone, &lock.key).cloned().or(alone);
+            let written = written.map(|card| CardView { gate, ..card });
+            hold(
+                written == lock.card,
+                "what is written on a lock stays",
+                || format!("{lock:?}, and not {written:?}"),
+            )?;
+        }
+        Ok(())
+    }
+
+    /// Whether a new claim may take this lock, or wait for it.
+    pub(super) fn tolerates(&self, zone: ZoneId, claim: &Acquire, part: &Part) -> bool {
+        let known = claim.tolerates.pairs();
+        let taints = self.card(zone, &part.key).map(|card| card.taints.pairs());
+        let mut taints = taints.into_iter().flatten();
+        taints.all(|taint| known.contains(&taint))
+    }
+
+    /// The size of everything that is written on the locks of a zone, with their names.
+    pub(super) fn bytes_written(&self, zone: ZoneId) -> usize {
+        let here = self.written.iter().filter(|one| one.zone == zone);
+        let bytes = here.map(|Written { key, card, .. }| {
+            let tags = [&card.labels, &card.taints].map(|tags| tags.as_bytes().len());
+            key.as_bytes().len() + card.value.len() + tags.iter().sum::<usize>()
+        });
+        let alone = self.gates.iter().filter(|gate| gate.zone == zone);
+        let alone = alone.filter(|gate| self.card(zone, &gate.key).is_none());
+        bytes.sum::<usize>() + alone.map(|gate| gate.key.as_bytes().len()).sum::<usize>()
+    }
+
+    fn card(&self, zone: ZoneId, key: &Key) -> Option<&CardView> {
+        let mut all = self.written.iter();
+        let found = all.find(|one| (one.zone, &one.key) == (zone, key));
+        found.map(|one| &one.card)
+    }
+}
+
+const NOTHING: CardView = CardView {
+    version: Version::new(0),
+    value: Bytes::new(),
+    fence: Fence::new(0),
+    gate: Fence::new(0),
+    labels: Tags::NONE,
+    taints: Tags::NONE,
+};
+
+/// The state after a write. `None` if nothing is left. The fence shows which holder wrote the
+/// value.
+fn after(before: Option<CardView>, write: &Write, version: Version) -> Option<CardView> {
+    let before = before.unwrap_or(NOTHING);
+    let (mut value, mut fence) = (before.value, before.fence);
+    if let Some(new) = &write.value {
+        value = new.clone();
+        let by_holder = write.fence.filter(|_| !new.is_empty());
+        fence = by_holder.unwrap_or(NOTHING.fence);
+    }
+    let labels = write.labels.clone().unwrap_or(before.labels);
+    let taints = write.taints.clone().unwrap_or(before.taints);
+    let is_left = !(value.is_empty() && labels.is_empty() && taints.is_empty());
+    is_left.then_some(CardView {
+        version,
+        value,
+        fence,
+        gate: NOTHING.gate,
+        labels,
+        taints,
+    })
+}

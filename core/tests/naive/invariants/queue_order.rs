@@ -1,0 +1,211 @@
+//! The order of the queue: first come, first served, but each level of priority counts as an
+//! arrival one minute earlier. So a claim is never overtaken by one of the same priority, or by one
+//! that came nine minutes later.
+
+use super::{Checked, Ledger, Step, Waiting, hold, ticket_of};
+use core::cmp::Ordering;
+use tenure_core::base::ids::{TicketId, ZoneId};
+use tenure_core::machine::LockView;
+use tenure_core::protocol::answer::{Answer, Event};
+use tenure_core::protocol::command::{Command, Operation};
+use tenure_core::protocol::key::Key;
+use tenure_core::protocol::lock_set::Parts;
+
+const MINUTE: u64 = 60_000_000_000;
+
+/// The arrival of a claim, and its priority.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Came {
+    pub(super) at: u64,
+    pub(super) priority: u8,
+}
+
+impl Came {
+    /// The arrival after the priority is taken into account.
+    fn counts_as(self) -> i128 {
+        i128::from(self.at) - i128::from(self.priority) * i128::from(MINUTE)
+    }
+
+    /// Whether a later claim is served before an earlier one.
+    fn passes(self, earlier: Self) -> bool {
+        self.counts_as() < earlier.counts_as()
+    }
+}
+
+impl Waiting {
+    /// Whether a claim is ahead of another: first those with an offer, then conversions, then the
+    /// others, and last those whose clients are gone.
+    pub(super) fn stands_before(&self, other: &Self) -> bool {
+        let kind = |one: &Self| {
+            let waits = !one.offered && one.converts.is_none();
+            (one.callers.are_away, !one.offered, waits)
+        };
+        let turn = |one: &Self| (one.came.counts_as(), one.id);
+        match kind(self).cmp(&kind(other)) {
+            Ordering::Less => true,
+            // Neither waits for the other, and their order is not promised.
+            Ordering::Equal if self.offered => true,
+            Ordering::Greater => false,
+            Ordering::Equal => turn(self) < turn(other),
+        }
+    }
+}
+
+impl Ledger {
+    /// The arrival of the nth waiting claim, the latest first.
+    pub(crate) fn came(&self, nth: usize) -> Option<u64> {
+        let last = self.waiting.iter().rev().nth(nth);
+        last.map(|waiting| waiting.came.at)
+    }
+
+    pub(super) fn a_queue_has_its_order(&self, zone: ZoneId, lock: &LockView) -> Checked {
+        let line = lock.waiters.iter().map(|waiter| {
+            let mut all = self.waiting.iter();
+            let one = all.find(|one| one.zone == zone && one.id == waiter.ticket);
+            one.filter(|one| one.came.priority == waiter.priority)
+        });
+        let line: Option<Vec<&Waiting>> = line.collect();
+        let in_order = |line: Vec<&Waiting>| line.is_sorted_by(|one, next| one.stands_before(next));
+        hold(line.is_some_and(in_order), "a line keeps its order", || {
+            format!("{lock:?}")
+        })
+    }
+
+    /// Checks the reported positions: the number of claims ahead plus one, in the shortest queue if
+    /// any lock is enough.
+    pub(super) fn positions_are_exact(&self, step: &Step<'_>) -> Checked {
+        // A claim that is over is counted until an entry has room for its end.
+        if !step.settled {
+            return Ok(());
+        }
+        for (zone, id, ticket) in &step.after.tickets {
+            let mut all = self.waiting.iter();
+            let own = all.find(|one| one.zone == *zone && one.id == *id);
+            let before = own.and_then(|own| {
+                own.count_before(|key| {
+                    let lock = step.after.lock(*zone, key);
+                    let mut waiters = lock.into_iter().flat_map(|lock| &lock.waiters);
+                    waiters.position(|waiter| waiter.ticket == *id)
+                })
+            });
+            let exact = before.is_some_and(|before| before as u64 + 1 == ticket.position);
+            hold(exact, "a position is how many are before", || {
+                format!("{id}: {ticket:?}, and {before:?} are before")
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Checks that only claims with a right to it went ahead of a waiting claim: those with a
+    /// higher priority that came little later, conversions (unless it is one itself), and those
+    /// that a holder chose.
+    pub(super) fn no_claim_overtakes(
+        &self,
+        step: &Step<'_>,
+        zone: ZoneId,
+        lock: &LockView,
+    ) -> Checked {
+        let before = step.before.line(zone, &lock.key);
+        let after = step.after.line(zone, &lock.key);
+        let stays = |id: &TicketId| after.contains(id) && Self::was_there(step, zone, *id);
+        let Some(at) = before.iter().position(stays) else {
+            return Ok(());
+        };
+        let (ahead, first) = (&before[..at], before[at]);
+        let mut all = self.waiting.iter();
+        let passed = all.find(|one| one.zone == zone && one.id == first);
+        let passed = passed.expect("it waits");
+        for event in step.events {
+            let (who, served) = match event {
+                Event::Ended {
+                    ticket,
+                    answer: Answer::Granted(grant),
+                } => (Some(*ticket), Some(grant)),
+                Event::Answered {
+                    answer: Answer::Granted(grant),
+                    ..
+                } if !grant.replayed => (ticket_of(step, grant.zone, grant.fence), Some(grant)),
+                Event::Offered { ticket } => (Some(*ticket), None),
+                _ => continue,
+            };
+            let entered = served.is_some_and(|grant| grant.entered > 1);
+            let offered =
+                who.is_some_and(|who| step.before.ticket(zone, who).is_some_and(|t| t.offered));
+            let change = match served {
+                Some(grant) if grant.zone != zone => continue,
+                Some(grant) => self.changed(zone, grant.fence),
+                None => who.and_then(|who| self.change(zone, who)),
+            };
+            let here = match (change, served) {
+                (Some(asked), _) => passed.converts.is_some() && asked.of(&lock.key).is_some(),
+                (None, Some(grant)) => grant.parts.of(&lock.key).is_some(),
+                (None, None) => who.is_some_and(|who| {
+                    let view = step.after.ticket(zone, who);
+                    view.is_some_and(|view| view.parts.of(&lock.key).is_some())
+                }),
+            };
+            let came_now = new_claim(step, event, who).is_some_and(|priority| {
+                let at = self.now;
+                passed.converts.is_none() && Came { at, priority }.passes(passed.came)
+            });
+            let chosen = who.is_some_and(|who| self.was_chosen(zone, who, &lock.key));
+            let ahead = who.is_some_and(|who| ahead.contains(&who));
+            let came_back = who.is_some_and(|who| {
+                let was = step.before.ticket(zone, who);
+                let passed =
+                    |event: &Event| matches!(event, Event::PassedOver { ticket } if *ticket == who);
+                // Reads do not show a claim whose offer is over, until an entry has room for it.
+                let was_hidden = was.is_none() && new_claim(step, event, Some(who)).is_none();
+                was_hidden
+                    || was.is_some_and(|was| was.passed_over)
+                    || step.events.iter().any(passed)
+            });
+            let fair = !here || came_back || entered || offered || ahead || came_now || chosen;
+            hold(fair, "no claim overtakes", || {
+                format!("{event:?} before {first} of {}", lock.key)
+            })?;
+        }
+        Ok(())
+    }
+
+    /// The requested modes, if a ticket converts a grant.
+    fn change(&self, zone: ZoneId, ticket: TicketId) -> Option<&Parts> {
+        let mut all = self.waiting.iter();
+        let found = all.find(|one| one.zone == zone && one.id == ticket)?;
+        found.converts.map(|_| &found.parts)
+    }
+
+    /// Whether a holder of this lock transferred it to this ticket.
+    fn was_chosen(&self, zone: ZoneId, ticket: TicketId, key: &Key) -> bool {
+        let mut all = self.chosen.iter();
+        all.any(|(of, to, parts)| (*of, *to) == (zone, ticket) && parts.of(key).is_some())
+    }
+}
+
+/// The priority of a claim that is served in the entry in which it came, at once or after it was
+/// queued.
+fn new_claim(step: &Step<'_>, event: &Event, who: Option<TicketId>) -> Option<u8> {
+    let asked = |event: &Event| match event {
+        Event::Answered { command_id, .. } => priority_of(super::command_of(step, *command_id)?),
+        _ => None,
+    };
+    let Some(who) = who else {
+        return asked(event);
+    };
+    let mut all = step.events.iter();
+    let queued = all.find(|event| match event {
+        Event::Answered {
+            answer: Answer::Queued { ticket, .. },
+            ..
+        } => *ticket == who,
+        _ => false,
+    });
+    asked(queued?)
+}
+
+const fn priority_of(command: &Command) -> Option<u8> {
+    match &command.operation {
+        Operation::Acquire(claim) => Some(claim.priority),
+        _ => None,
+    }
+}

@@ -1,0 +1,95 @@
+//! Promises about transfers: the holder has the lock until the chosen client gets it, and no other
+//! client in between.
+
+use super::{Checked, Ledger, Step, Waiting, hold};
+use crate::model::compatible;
+use tenure_core::base::ids::{Fence, TicketId};
+use tenure_core::protocol::answer::{Answer, Event};
+use tenure_core::protocol::command::{Command, Operation};
+use tenure_core::protocol::lock_set::Parts;
+
+impl Ledger {
+    pub(super) fn hear_transfer(
+        &mut self,
+        step: &Step<'_>,
+        command: &Command,
+        fence: Fence,
+        to: TicketId,
+    ) -> Checked {
+        let shown = || format!("{command:?}");
+        let zone = command.zone;
+        self.may_get_more(zone)?;
+        let asked = match &command.operation {
+            Operation::Transfer {
+                fence: of, to: who, ..
+            } => (*of, *who) == (fence, to),
+            _ => false,
+        };
+        let mut all = self.held.iter();
+        let at = all.position(|held| (held.zone, held.fence) == (zone, fence));
+        let Some(at) = at.filter(|_| asked) else {
+            return hold(false, "only what is held is handed on", shown);
+        };
+        let old = self.held.remove(at);
+        let may = old.entered <= 1 && old.wanted.is_none();
+        hold(
+            may,
+            "what others are in, or want back, is not handed on",
+            shown,
+        )?;
+        let Some(next) = served(step, command, to) else {
+            return hold(
+                false,
+                "the target of a transfer is served in the same step",
+                shown,
+            );
+        };
+        let parts = match next {
+            Some(next) => self.held(zone, next).map(|held| (held.parts.clone(), true)),
+            None => self.offered(to).map(|one| (one.parts.clone(), !one.any)),
+        };
+        let (parts, known) = parts.expect("a served claim holds, or waits for its confirm");
+        let about = parts.iter().any(|part| old.parts.of(&part.key).is_some());
+        hold(about, "the target of a transfer waited for the lock", shown)?;
+        // A client that got it in between would still have it, since nothing ends without an event.
+        let held = self.held.iter().filter(|one| one.zone == zone);
+        let held = held.filter(|one| Some(one.fence) != next);
+        let held = held.filter(|one| !self.is_over(one.session, one.ends));
+        let offered = self.waiting.iter().filter(|one| one.zone == zone);
+        // No event tells which lock a claim for any of several was offered.
+        let offered = offered.filter(|one| one.offered && !one.any && one.id != to);
+        let others = held.map(|one| &one.parts);
+        let mut others = others.chain(offered.map(|one| &one.parts));
+        let fits = others.all(|others| are_beside(others, &parts));
+        hold(fits || !known, "no third one has it between the two", shown)?;
+        self.chosen.push((zone, to, old.parts));
+        Ok(())
+    }
+
+    fn offered(&self, ticket: TicketId) -> Option<&Waiting> {
+        let mut all = self.waiting.iter();
+        all.find(|one| one.id == ticket && one.offered)
+    }
+}
+
+/// How a ticket was served in this entry before the answer to the command: with the fence, if it
+/// was granted.
+fn served(step: &Step<'_>, command: &Command, to: TicketId) -> Option<Option<Fence>> {
+    let is_answer = |event: &&Event| matches!(event, Event::Answered { command_id, .. } if *command_id == command.command_id);
+    let mut before = step.events.iter().take_while(|event| !is_answer(event));
+    before.find_map(|event| match event {
+        Event::Ended {
+            ticket,
+            answer: Answer::Granted(grant),
+        } if *ticket == to => Some(Some(grant.fence)),
+        Event::Offered { ticket } if *ticket == to => Some(None),
+        _ => None,
+    })
+}
+
+fn are_beside(one: &Parts, other: &Parts) -> bool {
+    one.iter().all(|part| {
+        let here = other.of(&part.key);
+        here.is_none_or(|here| compatible(here.mode, part.mode))
+    })
+}

@@ -1,0 +1,70 @@
+//! Claims for any of several locks.
+
+use super::{Ticket, Zone};
+use tenure_core::protocol::answer::Answer;
+use tenure_core::protocol::command::Acquire;
+use tenure_core::protocol::key::Key;
+use tenure_core::protocol::lock_set::{Part, Parts};
+
+impl Zone {
+    /// The locks that a claim may have or wait for, or the taints that keep it out. If any lock is
+    /// enough, tainted ones are left out.
+    pub(super) fn open_to(&self, claim: &Acquire) -> Result<Parts, Vec<Answer>> {
+        let (mut open, mut tainted) = (Vec::new(), Vec::new());
+        for part in claim.parts.iter() {
+            match self.keeps_out(claim, part) {
+                None => open.push(part.clone()),
+                Some(refusal) => tainted.push(Answer::Refused(refusal)),
+            }
+        }
+        if claim.any.is_none() && !tainted.is_empty() {
+            return Err(tainted);
+        }
+        Parts::new(open).map_err(|_| tainted)
+    }
+
+    /// What a claim can get now. A claim waits if another one is ahead of it in the queue of a
+    /// lock, even if the lock would be compatible.
+    pub(super) fn can_have(&self, ticket: &Ticket, told: Option<&Parts>) -> Option<Parts> {
+        let is_free = |part: &Part| {
+            self.is_in_front(ticket, &part.key) && self.fits_beside(part, ticket.converts)
+        };
+        ticket.choose(is_free, told)
+    }
+}
+
+impl Ticket {
+    /// All free locks of the claim, or one of them if any is enough. A new claim gets the first one
+    /// from its starting point on. A waiting one gets any that became free in this entry, and
+    /// `told` shows which.
+    pub(super) fn choose(
+        &self,
+        is_free: impl Fn(&Part) -> bool,
+        told: Option<&Parts>,
+    ) -> Option<Parts> {
+        let Some(from) = &self.any else {
+            return self.parts.iter().all(is_free).then(|| self.parts.clone());
+        };
+        let free = in_round(&self.parts, from).into_iter();
+        let free = free.filter(|part| is_free(part));
+        let free: Vec<Parts> = free
+            .map(|part| Parts::one(part.key.clone(), part.mode))
+            .collect();
+        let told = told.filter(|told| free.contains(told));
+        told.or(free.first()).cloned()
+    }
+}
+
+/// The locks in order, beginning at a starting point.
+fn in_round<'p>(parts: &'p Parts, from: &Key) -> Vec<&'p Part> {
+    let is_before = |part: &&Part| part.key.as_bytes() < from.as_bytes();
+    let (before, after): (Vec<_>, Vec<_>) = parts.iter().partition(is_before);
+    after.into_iter().chain(before).collect()
+}
+
+/// The lock that a claim for any tries first. `None` if only one lock is left.
+pub(super) fn first_choice(claim: &Acquire, open: &Parts) -> Option<Key> {
+    let nth = usize::from(claim.any?) % claim.parts.count();
+    let first = claim.parts.iter().nth(nth).filter(|_| open.count() > 1);
+    first.map(|part| part.key.clone())
+}

@@ -1,0 +1,251 @@
+//! Retries: a request takes effect once.
+
+use super::claims::session_of;
+use super::machine_choices::Seen;
+use super::{Model, Name, Nanos, Remembered, What, Zone, forgotten_at};
+use bytes::Bytes;
+use std::collections::BTreeSet;
+use tenure_core::base::ids::TicketId;
+use tenure_core::machine::Limits;
+use tenure_core::protocol::answer::{Answer, Event, Refusal, Table};
+use tenure_core::protocol::command::{Acquire, Client, Command, Mode, Operation};
+
+impl Model {
+    pub(super) fn answer(
+        &mut self,
+        command: &Command,
+        now: Nanos,
+        seen: &Seen<'_>,
+        said: &mut Vec<Event>,
+    ) -> Answer {
+        let told = seen.answer(command.command_id);
+        if !super::commands::is_within_bounds(command) {
+            return invalid(told);
+        }
+        if let Operation::Configure(configure) = &command.operation {
+            return self.configure(configure, command.validity.until.as_nanos() < now, told);
+        }
+        let limits = self.limits;
+        let Some(nth) = self.zones.iter().position(|z| z.id == command.zone) else {
+            let what = Table::Zones;
+            return Answer::Refused(Refusal::Quota { what });
+        };
+        let answer = self.zones[nth].once(command, now, &limits, seen, said);
+        self.servers_are_those_of(nth);
+        answer
+    }
+}
+
+/// The reported refusal of an invalid command, since its text is not promised.
+pub(super) fn invalid(told: Option<&Answer>) -> Answer {
+    match told {
+        Some(told @ Answer::Refused(Refusal::Invalid { .. })) => told.clone(),
+        _ => Answer::Refused(Refusal::Invalid { what: "" }),
+    }
+}
+
+impl Zone {
+    fn once(
+        &mut self,
+        command: &Command,
+        now: Nanos,
+        limits: &Limits,
+        seen: &Seen<'_>,
+        said: &mut Vec<Event>,
+    ) -> Answer {
+        // A command that is carried out each time needs no session to number it.
+        let is_late = command.validity.until.as_nanos() < now;
+        if !is_remembered(&command.operation) {
+            if is_late {
+                return Answer::Refused(Refusal::Outdated);
+            }
+            return self.operate(command, now, limits, seen, said);
+        }
+        if let Some(id) = session_of(command.client)
+            && self.session(id).is_none()
+        {
+            return Answer::Refused(self.gone(id));
+        }
+        // A late copy of a claim keeps neither its grant nor its position.
+        let known = self.known(command).map(|kept| &kept.what);
+        if is_late && matches!(known, Some(What::Holds(_) | What::Waits(_))) {
+            self.again(command, now, limits);
+            return Answer::Refused(Refusal::Outdated);
+        }
+        if let Some(ticket) = self.waits_as(command) {
+            self.client_asks(ticket, command.command_id, now, limits);
+            self.serve(now, limits, seen, said);
+        }
+        self.hear_of_grant(command);
+        let told = seen.answer(command.command_id);
+        if let Some(answer) = self.again(command, now, limits) {
+            let quota = matches!(answer, Answer::Refused(Refusal::Quota { .. }));
+            let outdated = Answer::Refused(Refusal::Outdated);
+            let told_so = told == Some(&outdated);
+            return if quota && is_late && told_so {
+                outdated
+            } else {
+                answer
+            };
+        }
+        if is_late {
+            return Answer::Refused(Refusal::Outdated);
+        }
+        let answer = self.operate(command, now, limits, seen, said);
+        self.remember(command, &answer, now);
+        answer
+    }
+
+    /// The answer to a retry, or why this request can't be remembered.
+    fn again(&mut self, command: &Command, now: Nanos, limits: &Limits) -> Option<Answer> {
+        match command.client {
+            Client::None => None,
+            Client::Key(id) => {
+                let known = find(&self.keyed, Name::Key(id));
+                if known.is_none()
+                    && self
+                        .keyed
+                        .iter()
+                        .filter(|kept| kept.until.is_some())
+                        .count()
+                        >= limits.answers
+                {
+                    let what = Table::Answers;
+                    return Some(Answer::Refused(Refusal::Quota { what }));
+                }
+                Some(self.replay(known?, command, now))
+            }
+            Client::Session {
+                id,
+                seq,
+                done_through,
+            } => {
+                let mut all = self.sessions.iter_mut();
+                let session = all.find(|session| session.id == id)?;
+                session.done_through = session.done_through.max(done_through.get());
+                let done = session.done_through;
+                let confirmed = |kept: &Remembered| matches!(kept.name, Name::Seq(n) if n <= done);
+                session.answers.retain(|kept| !confirmed(kept));
+                if seq.get() <= done {
+                    return Some(Answer::Refused(Refusal::Forgotten));
+                }
+                if seq.get() > done + limits.session_window {
+                    return Some(Answer::Refused(Refusal::SessionBusy));
+                }
+                let session = self.session(id)?;
+                let known = find(&session.answers, Name::Seq(seq.get()))?;
+                Some(self.replay(known, command, now))
+            }
+        }
+    }
+
+    /// The first answer, or the current state of a ticket or grant that still lives.
+    fn replay(&self, known: &Remembered, command: &Command, now: Nanos) -> Answer {
+        if !is_same(&known.operation, &command.operation) {
+            return Answer::Refused(Refusal::RequestIdReused);
+        }
+        match &known.what {
+            What::Said(answer) => answer.clone(),
+            What::Holds(fence) => {
+                let grant = self.grants.iter().find(|grant| grant.fence == *fence);
+                grant.map_or(Answer::Refused(Refusal::Over), |grant| {
+                    Answer::Granted(self.tell(grant, now, true))
+                })
+            }
+            What::Waits(id) => self.tell_ticket(*id),
+        }
+    }
+
+    pub(super) fn tell_ticket(&self, id: TicketId) -> Answer {
+        let mut all = self.tickets.iter();
+        let ticket = all.find(|ticket| ticket.id == id).expect("it waits");
+        if ticket.offered {
+            return Answer::Offered { ticket: id };
+        }
+        Answer::Queued {
+            ticket: id,
+            position: self.position(ticket),
+        }
+    }
+
+    fn remember(&mut self, command: &Command, answer: &Answer, now: Nanos) {
+        let what = match answer {
+            Answer::Granted(grant) => {
+                self.is_told(command, grant.fence);
+                What::Holds(grant.fence)
+            }
+            Answer::Queued { ticket, .. } => What::Waits(*ticket),
+            said => What::Said(said.clone()),
+        };
+        let until = matches!(what, What::Said(_)).then(|| forgotten_at(now));
+        match command.client {
+            Client::None => {}
+            Client::Key(id) => self.keyed.push(Remembered {
+                name: Name::Key(id),
+                operation: command.operation.clone(),
+                what,
+                until,
+            }),
+            Client::Session { id, seq, .. } => {
+                // After a client closed its own session, there is no session left to remember the
+                // answer.
+                let mut all = self.sessions.iter_mut();
+                if let Some(session) = all.find(|session| session.id == id) {
+                    session.answers.push(Remembered {
+                        name: Name::Seq(seq.get()),
+                        operation: command.operation.clone(),
+                        what,
+                        until: None,
+                    });
+                }
+            }
+        }
+    }
+}
+
+fn find(kept: &[Remembered], name: Name) -> Option<&Remembered> {
+    kept.iter().find(|kept| kept.name == name)
+}
+
+/// Renewals, keep-alives and confirms are carried out each time (rule 15).
+const fn is_remembered(operation: &Operation) -> bool {
+    !matches!(
+        operation,
+        Operation::Renew { .. } | Operation::KeepAlive { .. } | Operation::Confirm { .. }
+    )
+}
+
+/// Whether a request may be a retry of another one.
+pub(crate) fn is_same(first: &Operation, again: &Operation) -> bool {
+    let (first, mut again) = (without_wait(first), without_wait(again));
+    // A retry for any of several locks may name other ones.
+    if let (Operation::Acquire(first), Operation::Acquire(again)) = (&first, &mut again)
+        && first.any.is_some()
+        && again.any.is_some()
+        && modes_of(first) == modes_of(again)
+    {
+        again.parts.clone_from(&first.parts);
+        again.any = first.any;
+    }
+    first == again
+}
+
+/// The modes of a claim. A client that holds a lock in another mode than it requests must learn of
+/// that.
+fn modes_of(claim: &Acquire) -> BTreeSet<Mode> {
+    claim.parts.iter().map(|part| part.mode).collect()
+}
+
+/// Removes the timeout and the holder name, which a retry may change.
+fn without_wait(operation: &Operation) -> Operation {
+    let mut operation = operation.clone();
+    match &mut operation {
+        Operation::Acquire(claim) => {
+            claim.wait_ms = 0;
+            claim.holder = Bytes::new();
+        }
+        Operation::Convert(convert) => convert.wait_ms = 0,
+        _ => {}
+    }
+    operation
+}

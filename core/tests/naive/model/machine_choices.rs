@@ -1,0 +1,112 @@
+//! The events of the machine, from which the model takes what the promises leave open.
+
+use crate::observe::Observation;
+use tenure_core::base::ids::{Fence, SessionId, TicketId, Version};
+use tenure_core::protocol::answer::{Answer, Event};
+use tenure_core::protocol::command::CommandId;
+use tenure_core::protocol::lock_set::Parts;
+
+pub(super) struct Seen<'a> {
+    after: &'a Observation,
+    all: &'a [Event],
+    /// How many of these events came before the current command's answer.
+    by_now: usize,
+}
+
+/// An identifier for something that the machine should have made but did not. The comparison then
+/// fails.
+const NEVER: u64 = u64::MAX;
+
+impl<'a> Seen<'a> {
+    pub(super) const fn new(all: &'a [Event], after: &'a Observation) -> Self {
+        let by_now = all.len();
+        Self { after, all, by_now }
+    }
+
+    /// The events up to the answer to this command.
+    pub(super) fn until(&self, command: Option<CommandId>) -> Self {
+        let is_answer = |event: &Event| matches!(event, Event::Answered { command_id, .. } if Some(*command_id) == command);
+        let at = self.all.iter().position(is_answer);
+        Self {
+            after: self.after,
+            all: self.all,
+            by_now: at.map_or(self.all.len(), |at| at + 1),
+        }
+    }
+
+    pub(super) fn answer(&self, of: CommandId) -> Option<&Answer> {
+        self.all.iter().find_map(|event| match event {
+            Event::Answered { command_id, answer } if *command_id == of => Some(answer),
+            _ => None,
+        })
+    }
+
+    pub(super) fn ended(&self, of: TicketId) -> Option<&'a Answer> {
+        self.all.iter().find_map(|event| match event {
+            Event::Ended { ticket, answer } if *ticket == of => Some(answer),
+            _ => None,
+        })
+    }
+
+    pub(super) fn ended_by_now(&self, of: TicketId) -> Option<&Answer> {
+        Seen::new(&self.all[..self.by_now], self.after).ended(of)
+    }
+
+    /// Whether a waiting claim got an offer before it was passed over, if it was.
+    pub(super) fn offered(&self, to: TicketId) -> bool {
+        let first = self.all.iter().find_map(|event| match event {
+            Event::Offered { ticket } if *ticket == to => Some(true),
+            Event::PassedOver { ticket } if *ticket == to => Some(false),
+            _ => None,
+        });
+        first == Some(true)
+    }
+
+    /// The locks that a waiting claim was granted, or is offered.
+    pub(super) fn had(&self, of: TicketId) -> Option<&'a Parts> {
+        if let Some(Answer::Granted(grant)) = self.ended(of) {
+            return Some(&grant.parts);
+        }
+        let mut all = self.after.tickets.iter();
+        let found = all.find(|(_, id, view)| *id == of && view.offered);
+        found.map(|(.., view)| &view.parts)
+    }
+
+    /// Whether a wait ended with this grant.
+    pub(super) fn granted(&self, fence: Fence) -> bool {
+        self.all.iter().any(|event| match event {
+            Event::Ended { answer, .. } => Self::fence(Some(answer)) == fence,
+            _ => false,
+        })
+    }
+
+    /// The fence of the grant in this answer.
+    pub(super) fn fence(answer: Option<&Answer>) -> Fence {
+        match answer {
+            Some(Answer::Granted(grant)) => grant.fence,
+            _ => Fence::new(NEVER),
+        }
+    }
+
+    pub(super) fn ticket(answer: Option<&Answer>) -> TicketId {
+        match answer {
+            Some(Answer::Queued { ticket, .. }) => *ticket,
+            _ => TicketId::new(NEVER),
+        }
+    }
+
+    pub(super) fn version(answer: Option<&Answer>) -> Version {
+        match answer {
+            Some(Answer::Written { version }) => *version,
+            _ => Version::new(NEVER),
+        }
+    }
+
+    /// The session that this answer opened.
+    pub(super) fn session(answer: Option<&Answer>) -> SessionId {
+        match answer {
+            Some(Answer::SessionOpened { session, .. }) => *session,
+            _ => SessionId::new(u128::from(NEVER)),
+        }
+    }
+}

@@ -1,0 +1,127 @@
+//! What is written on locks. It stays, whichever client holds them.
+
+use super::Zone;
+use super::claims::one_of;
+use super::machine_choices::Seen;
+use bytes::Bytes;
+use tenure_core::base::ids::{Fence, Version};
+use tenure_core::machine::Limits;
+use tenure_core::protocol::answer::{Answer, Refusal, Table};
+use tenure_core::protocol::command::{Acquire, Write};
+use tenure_core::protocol::key::Key;
+use tenure_core::protocol::lock_set::Part;
+use tenure_core::protocol::tags::Tags;
+use tenure_core::query::CardView;
+
+/// The space that each lock with a value takes in the zone's quota, besides the content.
+const CARD_BYTES: usize = 128;
+
+/// The state of a lock on which nothing was ever written.
+pub(super) const BLANK: CardView = CardView {
+    version: Version::new(0),
+    value: Bytes::new(),
+    fence: Fence::new(0),
+    gate: Fence::new(0),
+    labels: Tags::NONE,
+    taints: Tags::NONE,
+};
+
+impl Zone {
+    pub(super) fn write(
+        &mut self,
+        write: &Write,
+        limits: &Limits,
+        told: Option<&Answer>,
+    ) -> Answer {
+        let key = &write.key;
+        let before = self.card(key).unwrap_or(BLANK);
+        let now = before.version;
+        let mut reasons = Vec::new();
+        if write.fence.is_some_and(|fence| !self.holds(fence, key)) {
+            reasons.push(Answer::Refused(Refusal::NotHeld));
+        }
+        if write.expect.is_some_and(|expected| expected != now) {
+            reasons.push(Answer::Refused(Refusal::VersionMoved { now }));
+        }
+        let after = written_over(before, write);
+        if !self.has_room_for(key, &after, limits) {
+            let what = Table::Cards;
+            reasons.push(Answer::Refused(Refusal::Quota { what }));
+        }
+        if let Some(answer) = one_of(&reasons, told) {
+            return answer;
+        }
+        let version = if is_written(&after) {
+            Seen::version(told)
+        } else {
+            BLANK.version
+        };
+        self.put(key, CardView { version, ..after });
+        Answer::Written { version }
+    }
+
+    pub(super) fn has_room_for(&self, key: &Key, card: &CardView, limits: &Limits) -> bool {
+        let others = self.cards.iter().filter(|(of, _)| of != key);
+        let others: usize = others.map(|(of, card)| room_of(of, card)).sum();
+        others + room_of(key, card) <= limits.cards
+    }
+
+    /// Replaces what is written on a lock.
+    pub(super) fn put(&mut self, key: &Key, card: CardView) {
+        self.cards.retain(|(of, _)| of != key);
+        if card != BLANK {
+            self.cards.push((key.clone(), card));
+        }
+    }
+
+    pub(super) fn card(&self, key: &Key) -> Option<CardView> {
+        let mut all = self.cards.iter();
+        let found = all.find(|(of, _)| of == key);
+        found.map(|(_, card)| card.clone())
+    }
+
+    /// The refusal by the taints of a lock, if they keep this claim out.
+    pub(super) fn keeps_out(&self, claim: &Acquire, part: &Part) -> Option<Refusal> {
+        let taints = self.card(&part.key)?.taints;
+        let known = claim.tolerates.pairs();
+        let mut each = taints.pairs().into_iter();
+        let tolerated = each.all(|taint| known.contains(&taint));
+        (!tolerated).then_some(Refusal::Tainted { taints })
+    }
+
+    fn holds(&self, fence: Fence, key: &Key) -> bool {
+        let mut all = self.grants.iter();
+        all.any(|grant| grant.fence == fence && grant.parts.of(key).is_some())
+    }
+}
+
+/// The state after a write. Fields that the write leaves out stay as they are, with the fence of
+/// their writer.
+fn written_over(before: CardView, write: &Write) -> CardView {
+    let (value, fence) = match &write.value {
+        None => (before.value, before.fence),
+        Some(value) if value.is_empty() => (BLANK.value, BLANK.fence),
+        Some(value) => (value.clone(), write.fence.unwrap_or(BLANK.fence)),
+    };
+    CardView {
+        version: before.version,
+        value,
+        fence,
+        gate: before.gate,
+        labels: write.labels.clone().unwrap_or(before.labels),
+        taints: write.taints.clone().unwrap_or(before.taints),
+    }
+}
+
+/// Whether anything is written. A gate alone does not count.
+fn is_written(card: &CardView) -> bool {
+    !(card.value.is_empty() && card.labels.is_empty() && card.taints.is_empty())
+}
+
+fn room_of(key: &Key, card: &CardView) -> usize {
+    if !is_written(card) && card.gate == BLANK.gate {
+        return 0;
+    }
+    let tags = card.labels.as_bytes().len() + card.taints.as_bytes().len();
+    CARD_BYTES + key.as_bytes().len() + card.value.len() + tags
+}

@@ -1,0 +1,42 @@
+//! Gates, for storages that can't remember the highest fence that they have seen.
+
+use super::Zone;
+use super::claims::one_of;
+use super::metadata::BLANK;
+use tenure_core::base::ids::Fence;
+use tenure_core::machine::Limits;
+use tenure_core::protocol::answer::{Answer, Refusal, Table};
+use tenure_core::protocol::key::Key;
+use tenure_core::query::CardView;
+
+impl Zone {
+    /// Raises the gate to this fence, and refuses lower ones. `None` removes the gate.
+    pub(super) fn pass(
+        &mut self,
+        key: &Key,
+        fence: Option<Fence>,
+        limits: &Limits,
+        told: Option<&Answer>,
+    ) -> Answer {
+        let before = self.card(key).unwrap_or(BLANK);
+        let mut reasons = Vec::new();
+        if fence.is_some_and(|fence| fence == BLANK.gate || fence > self.highest) {
+            reasons.push(Answer::Refused(Refusal::NotHeld));
+        }
+        if fence.is_some_and(|fence| fence < before.gate) {
+            let gate = before.gate;
+            reasons.push(Answer::Refused(Refusal::FenceBehind { gate }));
+        }
+        let gate = fence.unwrap_or(BLANK.gate);
+        let after = CardView { gate, ..before };
+        if !self.has_room_for(key, &after, limits) {
+            let what = Table::Cards;
+            reasons.push(Answer::Refused(Refusal::Quota { what }));
+        }
+        if let Some(answer) = one_of(&reasons, told) {
+            return answer;
+        }
+        self.put(key, after);
+        Answer::Passed { gate }
+    }
+}

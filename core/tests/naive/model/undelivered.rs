@@ -1,0 +1,156 @@
+//! Static grants of which the client does not know. They end after a while, or with their session,
+//! unless the client retries its request.
+
+use super::{Name, Nanos, Remembered, Ticket, What, Zone, dedup, nanos};
+use tenure_core::base::ids::{Fence, SessionId, TicketId};
+use tenure_core::base::level::Level;
+use tenure_core::base::limits::{ANSWERED_MAX, POSITION_KEPT};
+use tenure_core::protocol::answer::{Answer, Refusal};
+use tenure_core::protocol::command::{Acquire, Client, Command, CommandId, Life, Operation};
+use tenure_core::protocol::lock_set::Parts;
+
+impl Ticket {
+    /// Whether it matters which servers have the client. A session needs a connection only to learn
+    /// of a static lock.
+    pub(super) fn has_callers(&self) -> bool {
+        let is_static = self.life == Life::Static && self.converts.is_none();
+        self.session.is_none() || is_static
+    }
+}
+
+impl Zone {
+    /// Records the request that was granted at once, if its client can ask again.
+    pub(super) fn is_told(&mut self, command: &Command, fence: Fence) {
+        if let Operation::Acquire(claim) = &command.operation
+            && command.client != Client::None
+        {
+            self.note_told(claim.life, fence, vec![command.command_id]);
+        }
+    }
+
+    /// Records the servers that have the client of a claim which waited, if it can ask again. Each
+    /// of them answers all its requests for the claim together, so they count as its request 0.
+    pub(super) fn is_told_at_last(&mut self, ticket: &Ticket, fence: Fence) {
+        if ticket.converts.is_none() && ticket.callers.keyed {
+            let mut servers = self.servers_with(&ticket.callers);
+            servers.iter_mut().for_each(|command_id| command_id.seq = 0);
+            self.note_told(ticket.life, fence, servers);
+        }
+    }
+
+    fn note_told(&mut self, life: Life, fence: Fence, requests: Vec<CommandId>) {
+        if life == Life::Static && self.level >= Level::IN_TIME && !requests.is_empty() {
+            self.told.push((fence, requests));
+        }
+    }
+
+    /// Whether a claim is offered its locks before it gets them. A session is asked only for a
+    /// static lock, which outlives it, and only if a server has its client.
+    pub(super) fn is_asked(&mut self, ticket: &Ticket) -> bool {
+        let is_static = self.level >= Level::IN_TIME && ticket.has_callers();
+        ticket.session.is_none() || is_static && self.has_client(ticket.id)
+    }
+
+    /// The claim as it is granted to a session that was not asked. Without a client, a static lock
+    /// lives with the session.
+    pub(super) fn as_served(&self, ticket: Ticket, parts: Parts) -> Ticket {
+        let life = match self.level >= Level::IN_TIME && ticket.has_callers() {
+            true => Life::Session,
+            false => ticket.life,
+        };
+        Ticket {
+            parts,
+            life,
+            ..ticket
+        }
+    }
+
+    /// Handles a server's report that no client got the answer to this request. The grant ends only
+    /// if that is true of all requests that were answered with it.
+    pub(super) fn unheard(
+        &mut self,
+        fence: Fence,
+        session: Option<SessionId>,
+        request: CommandId,
+        now: Nanos,
+    ) -> Answer {
+        let refused = Answer::Refused(Refusal::NotHeld);
+        let mut all = self.told.iter_mut();
+        let Some((_, requests)) = all.find(|(of, _)| *of == fence) else {
+            return refused;
+        };
+        let count = requests.len();
+        requests.retain(|one| *one != request);
+        let is_last = count > 0 && requests.is_empty();
+        let is_known = requests.len() < count;
+        let session = session.filter(|id| self.session(*id).is_some());
+        let mut all = self.grants.iter_mut();
+        let Some(grant) = all.find(|grant| grant.fence == fence && is_last && is_known) else {
+            return refused;
+        };
+        if session.is_some() {
+            self.told.retain(|(of, _)| *of != fence);
+            (grant.life, grant.session) = (Life::Session, session);
+        } else {
+            grant.until = Some(now + nanos(POSITION_KEPT));
+        }
+        let grant = grant.clone();
+        Answer::Renewed {
+            fence,
+            ttl_ms: (self.end_of(&grant).expect("it has one") - now) / super::MS,
+            revoked_ms: None,
+            renewal: None,
+            remaining_ms: None,
+        }
+    }
+
+    /// The remembered result of this request.
+    pub(super) fn known(&self, command: &Command) -> Option<&Remembered> {
+        let (kept, name) = match command.client {
+            Client::None => return None,
+            Client::Key(id) => (&self.keyed, Name::Key(id)),
+            Client::Session { id, seq, .. } => (&self.session(id)?.answers, Name::Seq(seq.get())),
+        };
+        let known = kept.iter().find(|kept| kept.name == name);
+        known.filter(|kept| dedup::is_same(&kept.operation, &command.operation))
+    }
+
+    /// The waiting claim that this request retries.
+    pub(super) fn waits_as(&self, command: &Command) -> Option<TicketId> {
+        match self.known(command)?.what {
+            What::Waits(ticket) => Some(ticket),
+            What::Said(_) | What::Holds(_) => None,
+        }
+    }
+
+    /// Records that a request which asks again is answered with a static grant. The grant then lasts
+    /// as long as requested.
+    pub(super) fn hear_of_grant(&mut self, command: &Command) {
+        let Some(What::Holds(fence)) = self.known(command).map(|kept| &kept.what) else {
+            return;
+        };
+        let fence = *fence;
+        let is_static = matches!(
+            command.operation,
+            Operation::Acquire(Acquire {
+                life: Life::Static,
+                ..
+            })
+        );
+        let mut grants = self.grants.iter_mut();
+        let Some(grant) = grants.find(|grant| grant.fence == fence && is_static) else {
+            return;
+        };
+        let known = self.told.iter().position(|(of, _)| *of == fence);
+        let is_of_session = grant.life == Life::Session;
+        if grant.revoked.is_some() || known.is_none() && !is_of_session {
+            return;
+        }
+        (grant.life, grant.session, grant.until) = (Life::Static, None, None);
+        let mut requests = known.map_or_else(Vec::new, |at| self.told.remove(at).1);
+        requests.push(command.command_id);
+        if requests.len() <= ANSWERED_MAX {
+            self.told.push((fence, requests));
+        }
+    }
+}

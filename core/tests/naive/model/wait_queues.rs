@@ -1,0 +1,200 @@
+//! The wait queues: their order, and which claim is next.
+
+use super::claims::{Usage, one_of};
+use super::machine_choices::Seen;
+use super::{Nanos, Ticket, Zone, nanos};
+use tenure_core::base::ids::TicketId;
+use tenure_core::base::limits::PRIORITY_STEP;
+use tenure_core::config::Access;
+use tenure_core::machine::Limits;
+use tenure_core::protocol::answer::{Answer, Event, Refusal};
+use tenure_core::protocol::command::Mode;
+use tenure_core::protocol::key::Key;
+use tenure_core::protocol::lock_set::Parts;
+
+impl Zone {
+    /// Serves the first claims of the queues until none can be served.
+    pub(super) fn serve(
+        &mut self,
+        now: Nanos,
+        limits: &Limits,
+        seen: &Seen<'_>,
+        said: &mut Vec<Event>,
+    ) {
+        self.late = false;
+        self.end_cycles((now, limits), seen, said);
+        self.end_changes_of_nothing(now, said);
+        while self.serve_one(true, now, limits, seen, said)
+            || self.serve_one(false, now, limits, seen, said)
+        {}
+    }
+
+    /// If `follows`, a claim for any lock takes only the one that the machine gave it. The order in
+    /// which the locks of one entry become free is not promised.
+    fn serve_one(
+        &mut self,
+        follows: bool,
+        now: Nanos,
+        limits: &Limits,
+        seen: &Seen<'_>,
+        said: &mut Vec<Event>,
+    ) -> bool {
+        let waiting = self.tickets.iter();
+        let waiting = waiting.filter(|ticket| !ticket.offered && !ticket.callers.are_away);
+        let waiting: Vec<Ticket> = waiting.cloned().collect();
+        for ticket in waiting {
+            let id = ticket.id;
+            let told = seen.ended(id);
+            let in_vain = self.waits_for_more_than_there_is(&ticket, seen.ended_by_now(id));
+            let in_vain = in_vain.or_else(|| self.waits_for_those_behind(&ticket, told));
+            let answer = if let Some(refusal) = in_vain {
+                self.turned_away(Some(refusal), told)
+            } else if ticket.reentrant
+                && self.is_its_turn(&ticket)
+                && let Some(answer) = self.enter(&ticket, now, limits, told)
+            {
+                // A re-entrant claim may be overtaken by another claim of its session, which it
+                // then does not match. Its refusal may come with the next entry.
+                if told.is_none() && matches!(answer, Answer::Refused(Refusal::NotCovered { .. })) {
+                    self.late = true;
+                    continue;
+                }
+                answer
+            } else if let Some(parts) = self.can_have(&ticket, seen.had(id)) {
+                if follows && ticket.any.is_some() && seen.had(id).is_some_and(|had| *had != parts)
+                {
+                    continue;
+                }
+                if self.access == Access::Frozen {
+                    let answer = self.turned_away(None, told);
+                    self.end_ticket(id, answer, now, said);
+                    return true;
+                }
+                if self.is_asked(&ticket) {
+                    if !self.client_is_there(&ticket, (now, limits), seen, said) {
+                        return true;
+                    }
+                    self.offer(id, parts, now);
+                    said.push(Event::Offered { ticket: id });
+                    return true;
+                }
+                let served = self.as_served(ticket, parts);
+                Answer::Granted(self.grant(&served, now, Seen::fence(told)))
+            } else {
+                continue;
+            };
+            self.end_ticket(id, answer, now, said);
+            return true;
+        }
+        false
+    }
+
+    /// The refusal of a claim that is next and gets nothing: it could never be served, or the zone
+    /// is frozen.
+    fn turned_away(&self, in_vain: Option<Refusal>, told: Option<&Answer>) -> Answer {
+        let frozen = (self.access == Access::Frozen).then_some(Refusal::ZoneClosed);
+        let reasons = in_vain.into_iter().chain(frozen).map(Answer::Refused);
+        one_of(&reasons.collect::<Vec<_>>(), told).expect("a reason")
+    }
+
+    /// The refusal of a claim for more permits than the lock has. As the first in the queue of that
+    /// lock it would block the queue for ever. It may be refused earlier, when it is the first in
+    /// another queue.
+    fn waits_for_more_than_there_is(
+        &self,
+        ticket: &Ticket,
+        told: Option<&Answer>,
+    ) -> Option<Refusal> {
+        let in_front = |key: &Key| self.is_in_front(ticket, key);
+        let may = ticket.parts.iter().any(|part| in_front(&part.key));
+        ticket.parts.iter().find_map(|part| {
+            let Usage::ByPermits(capacity) = self.usage(&part.key) else {
+                return None;
+            };
+            let refusal = Refusal::HasCapacity { capacity };
+            let is_told = told == Some(&Answer::Refused(refusal.clone()));
+            let is_due = in_front(&part.key) || (may && is_told);
+            let too_many = matches!(part.mode, Mode::Permits { n, .. } if n > capacity);
+            (too_many && is_due).then_some(refusal)
+        })
+    }
+
+    /// Offers locks to a claim. Its client is first asked whether it is still there.
+    pub(super) fn offer(&mut self, id: TicketId, parts: Parts, now: Nanos) {
+        let waits = self.tickets.iter().find(|ticket| ticket.id == id);
+        let ends = self.offer_ends(waits.expect("it waits"), now);
+        let mut all = self.tickets.iter_mut();
+        let ticket = all.find(|ticket| ticket.id == id).expect("it waits");
+        ticket.callers.are_away = false;
+        ticket.offered = true;
+        // A claim for any lock leaves the queues of the others.
+        if ticket.any.take().is_some() {
+            let others = ticket.parts.iter();
+            let others = others.filter(|part| parts.of(&part.key).is_none());
+            ticket.callers.others = others.cloned().collect();
+        }
+        ticket.parts = parts;
+        ticket.until = ends;
+    }
+
+    /// Whether no claim is ahead of this one for any of its locks.
+    fn is_its_turn(&self, ticket: &Ticket) -> bool {
+        let mut keys = ticket.parts.iter().map(|part| &part.key);
+        keys.all(|key| self.is_in_front(ticket, key))
+    }
+
+    /// Whether no claim is ahead of this one for this lock. An offered lock counts as held.
+    pub(super) fn is_in_front(&self, ticket: &Ticket, key: &Key) -> bool {
+        self.before(ticket, key).iter().all(|one| one.offered)
+    }
+
+    /// The claims ahead of a ticket in the queue of a lock. The ticket need not be queued yet.
+    fn before(&self, ticket: &Ticket, key: &Key) -> Vec<&Ticket> {
+        let mut line = self.in_order();
+        line.retain(|one| one.parts.of(key).is_some() && one.turn() < ticket.turn());
+        line
+    }
+
+    /// The waiting claims of a lock without an offer.
+    pub(super) fn line(&self, key: &Key) -> Vec<&Ticket> {
+        let mut line = self.in_order();
+        line.retain(|ticket| !ticket.offered && ticket.parts.of(key).is_some());
+        line
+    }
+
+    pub(super) fn in_order(&self) -> Vec<&Ticket> {
+        let mut all: Vec<&Ticket> = self.tickets.iter().collect();
+        all.sort_by_key(|ticket| ticket.turn());
+        all
+    }
+
+    /// The position of a claim: the number of claims ahead plus one, in the shortest queue if any
+    /// lock is enough.
+    pub(super) fn position(&self, ticket: &Ticket) -> u64 {
+        let keys = ticket.parts.iter().map(|part| &part.key);
+        let before = keys.map(|key| self.before(ticket, key).len() as u64);
+        let before = match ticket.any {
+            None => before.sum(),
+            Some(_) => before.min().unwrap_or(0),
+        };
+        before + 1
+    }
+}
+
+impl Ticket {
+    /// The sort key of the queue: first claims with an offer, then conversions, then the others,
+    /// and last those whose clients are gone, each in order of arrival. Each level of priority
+    /// counts as a minute.
+    pub(super) fn turn(&self) -> (u8, i128, TicketId) {
+        let kind = match (self.offered, self.converts) {
+            // An earlier offer must be answered earlier.
+            (true, _) => return (0, self.until.into(), self.id),
+            (false, _) if self.callers.are_away => 3,
+            (false, Some(_)) => 1,
+            (false, None) => 2,
+        };
+        let earlier = u64::from(self.priority) * nanos(PRIORITY_STEP);
+        let came = i128::from(self.since) - i128::from(earlier);
+        (kind, came, self.id)
+    }
+}

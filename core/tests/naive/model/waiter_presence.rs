@@ -1,0 +1,391 @@
+//! The servers that have the client of a claim which waits without a session, or for a static lock,
+//! as far as the log tells. If its client is gone, others go ahead of the claim at its turn. In the
+//! first level of the rules every claim has its client.
+
+use super::machine_choices::Seen;
+use super::{MS, Model, Nanos, Ticket, Zone, nanos};
+use core::mem::take;
+use tenure_core::base::ids::{Boot, NodeId, TicketId};
+use tenure_core::base::level::Level;
+use tenure_core::base::limits::{ANSWER_MS, OFFER_MS, POSITION_KEPT};
+use tenure_core::machine::Limits;
+use tenure_core::protocol::answer::{Answer, Event, Refusal};
+use tenure_core::protocol::command::{Client, Command, CommandId};
+use tenure_core::protocol::lock_set::{Part, Parts};
+
+#[derive(Clone)]
+pub(super) struct Callers {
+    /// The last request for the claim that each server took, except servers that lost the client.
+    servers: Vec<CommandId>,
+    /// Whether the client can retry the claim.
+    pub(super) keyed: bool,
+    /// Whether the client was told to ask again, so that it needs no connection.
+    returns: bool,
+    /// Whether others go ahead of the claim until its client is back.
+    pub(super) are_away: bool,
+    /// For a claim for any lock: the locks whose queues it left when one was offered.
+    pub(super) others: Vec<Part>,
+    /// Whether the claim has returned, and makes a session wait for itself.
+    closes_cycle: bool,
+}
+
+/// A server, as the log knows it.
+#[derive(Clone)]
+pub(super) struct Server {
+    node: NodeId,
+    boot: Boot,
+    /// Since when the server has not answered an offer.
+    silent: Option<Nanos>,
+}
+
+impl Callers {
+    pub(super) fn of(command: &Command) -> Self {
+        Self {
+            servers: vec![command.command_id],
+            keyed: command.client != Client::None,
+            returns: false,
+            are_away: false,
+            others: Vec::new(),
+            closes_cycle: false,
+        }
+    }
+
+    /// Whether this server has the client.
+    pub(super) fn are_at(&self, node: NodeId) -> bool {
+        self.servers
+            .iter()
+            .any(|command_id| command_id.node == node)
+    }
+
+    /// Records a request. An earlier one that arrives late changes nothing.
+    fn ask(&mut self, command_id: CommandId) {
+        let here = self
+            .servers
+            .iter_mut()
+            .find(|one| one.node == command_id.node);
+        match here {
+            Some(known) => *known = command_id.max(*known),
+            None => self.servers.push(command_id),
+        }
+    }
+}
+
+impl Model {
+    /// Records that a server runs, since it sent this command.
+    pub(super) fn hear_server(&mut self, command_id: CommandId) {
+        for zone in &mut self.zones {
+            match zone
+                .servers
+                .iter_mut()
+                .find(|one| one.node == command_id.node)
+            {
+                Some(known) if known.boot > command_id.boot => {}
+                Some(known) => (known.boot, known.silent) = (command_id.boot, None),
+                None => zone.servers.push(Server {
+                    node: command_id.node,
+                    boot: command_id.boot,
+                    silent: None,
+                }),
+            }
+        }
+    }
+
+    /// Whether several offers end at this time. Their order is not promised, and decides which
+    /// claims are passed over.
+    pub(crate) fn ends_several_offers(&self, now: Nanos) -> bool {
+        let zones = self
+            .zones
+            .iter()
+            .filter(|zone| zone.level >= Level::IN_TIME);
+        let tickets = zones.flat_map(|zone| &zone.tickets);
+        tickets
+            .filter(|one| one.offered && one.until <= now)
+            .count()
+            > 1
+    }
+
+    /// Copies the state of the servers to all zones.
+    pub(super) fn servers_are_those_of(&mut self, nth: usize) {
+        let servers = self.zones[nth].servers.clone();
+        for zone in &mut self.zones {
+            zone.servers.clone_from(&servers);
+        }
+    }
+}
+
+impl Zone {
+    /// When an offer ends. A server with the client answers at once. A conversion gets only one
+    /// offer, which lasts longer.
+    pub(super) fn offer_ends(&self, ticket: &Ticket, now: Nanos) -> Nanos {
+        let callers = &ticket.callers;
+        let has_client = callers.returns || !callers.servers.is_empty();
+        match ticket.converts {
+            _ if self.level < Level::IN_TIME => now + OFFER_MS * MS,
+            Some(_) if has_client => ticket.waits_until.min(now + nanos(POSITION_KEPT)),
+            None if !callers.returns => now + ANSWER_MS * MS,
+            Some(_) | None => now + OFFER_MS * MS,
+        }
+    }
+
+    /// Ends offers that no server has answered.
+    pub(super) fn end_offers(&mut self, now: Nanos, limits: &Limits, said: &mut Vec<Event>) {
+        if self.level < Level::IN_TIME {
+            return;
+        }
+        let is_over = |one: &&Ticket| one.offered && one.converts.is_none() && one.until <= now;
+        let over: Vec<Ticket> = self.tickets.iter().filter(is_over).cloned().collect();
+        for ticket in over {
+            for server in &mut self.servers {
+                let asked = |command_id: &CommandId| {
+                    (command_id.node, command_id.boot) == (server.node, server.boot)
+                };
+                if ticket.callers.servers.iter().any(asked) {
+                    server.silent = Some(now);
+                }
+            }
+            let session = ticket.session.map(|id| self.session(id));
+            let lives = session.is_none_or(|one| one.is_some_and(|one| one.until > now));
+            if ticket.waits_until > now && lives {
+                self.pass_over(ticket.id, now, limits, said);
+            }
+        }
+    }
+
+    /// Lets others go ahead of a claim. If no server has its client, the claim stays for a while if
+    /// the client can retry. A session keeps its position without a client.
+    fn pass_over(&mut self, id: TicketId, now: Nanos, limits: &Limits, said: &mut Vec<Event>) {
+        let has_none = !self.has_client(id);
+        let mut all = self.tickets.iter();
+        if has_none && all.any(|one| one.id == id && one.session.is_some()) {
+            return self.stand_again(id, now, limits);
+        }
+        let mut all = self.tickets.iter_mut();
+        let ticket = all.find(|one| one.id == id).expect("it waits");
+        if has_none && !ticket.callers.keyed {
+            return self.end_ticket(id, Answer::Refused(Refusal::Cancelled), now, said);
+        }
+        ticket.offered = false;
+        ticket.callers.are_away = true;
+        ticket.until = ticket.waits_until;
+        if has_none {
+            ticket.until = ticket.until.min(now + nanos(POSITION_KEPT));
+        }
+        said.push(Event::PassedOver { ticket: id });
+    }
+
+    /// Whether a server may still have the client, or the client asks again by itself. A restarted
+    /// server has lost all its clients.
+    pub(super) fn has_client(&mut self, id: TicketId) -> bool {
+        let mut all = self.tickets.iter();
+        let ticket = all.find(|one| one.id == id).expect("it waits");
+        let servers = self.servers_with(&ticket.callers);
+        let mut all = self.tickets.iter_mut();
+        let ticket = all.find(|one| one.id == id).expect("it waits");
+        ticket.callers.servers = servers;
+        ticket.callers.returns || !ticket.callers.servers.is_empty()
+    }
+
+    /// The last requests of the servers that may still have the client.
+    pub(super) fn servers_with(&self, callers: &Callers) -> Vec<CommandId> {
+        let restarted = |command_id: &CommandId| {
+            let mut all = self.servers.iter();
+            all.any(|one| one.node == command_id.node && one.boot > command_id.boot)
+        };
+        let all = callers.servers.iter().copied();
+        all.filter(|command_id| !restarted(command_id)).collect()
+    }
+
+    /// Whether a claim whose turn has come can get an offer. If not, it is passed over, or ends.
+    pub(super) fn client_is_there(
+        &mut self,
+        ticket: &Ticket,
+        (now, limits): (Nanos, &Limits),
+        seen: &Seen<'_>,
+        said: &mut Vec<Event>,
+    ) -> bool {
+        if self.level < Level::IN_TIME {
+            return true;
+        }
+        let has_client = self.has_client(ticket.id);
+        // A conversion holds a lock for which others may wait.
+        if ticket.converts.is_some() {
+            return true;
+        }
+        let is_there = has_client && {
+            // It is not promised in which order the ends of one entry are handled.
+            let was_offered = seen.offered(ticket.id);
+            let answers = |command_id: &CommandId| {
+                let mut all = self.servers.iter();
+                let server = all.find(|one| one.node == command_id.node);
+                let silent = server.and_then(|server| server.silent);
+                silent.is_none_or(|since| since == now && was_offered)
+            };
+            ticket.callers.returns || self.servers_with(&ticket.callers).iter().any(answers)
+        };
+        if !is_there {
+            self.pass_over(ticket.id, now, limits, said);
+        }
+        is_there
+    }
+
+    /// Records that a server took a request for this claim.
+    pub(super) fn client_asks(
+        &mut self,
+        id: TicketId,
+        command_id: CommandId,
+        now: Nanos,
+        limits: &Limits,
+    ) {
+        let mut all = self.tickets.iter_mut();
+        if let Some(ticket) = all.find(|one| one.id == id && one.has_callers()) {
+            ticket.callers.ask(command_id);
+            self.client_is_back(id, command_id, now, limits);
+        }
+    }
+
+    /// Records a server's report that it has the client of a claim.
+    pub(super) fn client_is_back(
+        &mut self,
+        id: TicketId,
+        by: CommandId,
+        now: Nanos,
+        limits: &Limits,
+    ) {
+        let mut all = self.tickets.iter();
+        let Some(ticket) = all.find(|one| one.id == id && one.callers.are_away) else {
+            return;
+        };
+        if ticket
+            .callers
+            .servers
+            .iter()
+            .all(|command_id| command_id.node != by.node)
+        {
+            return;
+        }
+        self.come_back(id, by.node, now, limits);
+    }
+
+    /// Returns a claim that was passed over to its position, on the report of this server.
+    fn come_back(&mut self, id: TicketId, by: NodeId, now: Nanos, limits: &Limits) {
+        for server in self.servers.iter_mut().filter(|one| one.node == by) {
+            server.silent = None;
+        }
+        self.stand_again(id, now, limits);
+    }
+
+    /// Puts a claim back to its position after it was passed over, or offered in vain.
+    fn stand_again(&mut self, id: TicketId, now: Nanos, limits: &Limits) {
+        self.wait_for_others(id, limits);
+        let at = self.tickets.iter().position(|one| one.id == id);
+        let mut ticket = self.tickets.remove(at.expect("it waits"));
+        (ticket.callers.are_away, ticket.offered) = (false, false);
+        ticket.until = ticket.waits_until;
+        // Its session may have come to wait for clients that it would be ahead of. Then it goes to
+        // the end, and is refused if the cycle remains.
+        let is_cycle = |ticket: &Ticket| {
+            let cycle = self.cycle(ticket, limits, None);
+            matches!(cycle, Some(Answer::Refused(Refusal::Deadlock { .. })))
+        };
+        if is_cycle(&ticket) {
+            (ticket.since, ticket.priority) = (now + 1, 0);
+            ticket.callers.closes_cycle = is_cycle(&ticket);
+        }
+        self.tickets.push(ticket);
+    }
+
+    /// Refuses the claims that returned into a cycle.
+    pub(super) fn end_cycles(
+        &mut self,
+        (now, limits): (Nanos, &Limits),
+        seen: &Seen<'_>,
+        said: &mut Vec<Event>,
+    ) {
+        while let Some(at) = self.tickets.iter().position(|one| one.callers.closes_cycle) {
+            let ticket = self.tickets.remove(at);
+            let (id, refusal) = (
+                ticket.id,
+                self.cycle(&ticket, limits, seen.ended(ticket.id)),
+            );
+            self.tickets.push(ticket);
+            self.end_ticket(id, refusal.expect("it closes one"), now, said);
+        }
+    }
+
+    /// Lets a claim for any lock wait again for those whose queues it left, unless they are used in
+    /// another way or there is no room.
+    fn wait_for_others(&mut self, id: TicketId, limits: &Limits) {
+        let at = self.tickets.iter().position(|one| one.id == id);
+        let at = at.expect("it waits");
+        for part in take(&mut self.tickets[at].callers.others) {
+            let one = Parts::one(part.key.clone(), part.mode);
+            if self.other_kind(&part).is_some() || !self.no_room(&one, true, limits).is_empty() {
+                continue;
+            }
+            let ticket = &mut self.tickets[at];
+            let parts = ticket.parts.iter().cloned().chain([part]).collect();
+            ticket.parts = Parts::new(parts).expect("each of them once");
+            ticket.any = ticket.parts.iter().next().map(|first| first.key.clone());
+        }
+    }
+
+    /// Records that a server lost the client of this request, and of all earlier ones.
+    pub(super) fn client_left(
+        &mut self,
+        id: TicketId,
+        last: CommandId,
+        returns: bool,
+        (now, limits): (Nanos, &Limits),
+        seen: &Seen<'_>,
+        said: &mut Vec<Event>,
+    ) {
+        let mut all = self.tickets.iter_mut();
+        let ticket = all.find(|one| one.id == id).expect("it waits");
+        let is_converted = ticket.converts.is_some() && ticket.callers.keyed;
+        let stays = ticket.session.is_some() && !ticket.offered && !ticket.callers.are_away;
+        let callers = &mut ticket.callers;
+        callers.returns |= returns;
+        let later = |command_id: &CommandId| command_id.node != last.node || *command_id > last;
+        callers.servers.retain(later);
+        if returns && callers.are_away {
+            self.come_back(id, last.node, now, limits);
+        } else if !self.has_client(id) && !stays {
+            match is_converted {
+                true => self.offer_ends_soon(id, now),
+                false => self.pass_over(id, now, limits, said),
+            }
+        }
+        // Its wait may have ended during the offer.
+        let mut all = self.tickets.iter();
+        let over = all.find(|one| one.id == id && !one.offered && one.until <= now);
+        if let Some(ticket) = over.cloned() {
+            let answer = Answer::Refused(self.out_of_time(&ticket, now, seen));
+            self.end_ticket(id, answer, now, said);
+        }
+    }
+
+    /// Shortens the offer to a conversion to the time that its client has to come back.
+    fn offer_ends_soon(&mut self, id: TicketId, now: Nanos) {
+        let mut all = self.tickets.iter_mut();
+        if let Some(ticket) = all.find(|one| one.id == id && one.offered) {
+            ticket.until = ticket.until.min(now + OFFER_MS * MS);
+        }
+    }
+
+    /// The answer to a server's report. Only the server gets it.
+    pub(super) fn tell_server(&self, id: TicketId, told: Option<&Answer>) -> Answer {
+        match told {
+            _ if self.tickets.iter().all(|one| one.id != id) => Answer::Cancelled { ticket: id },
+            Some(Answer::Queued { position, .. }) => Answer::Queued {
+                ticket: id,
+                position: *position,
+            },
+            _ => self.tell_ticket(id),
+        }
+    }
+
+    pub(super) fn knows_callers(&self, id: TicketId) -> bool {
+        let mut all = self.tickets.iter();
+        all.any(|one| one.id == id && one.has_callers())
+    }
+}

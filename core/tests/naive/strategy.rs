@@ -1,0 +1,441 @@
+//! Random steps. They refer to known things by small numbers, so that a step makes sense after any
+//! others, even if shrinking removed most of them.
+
+#![expect(
+    clippy::disallowed_types,
+    reason = "proptest's choices are shared, in here"
+)]
+
+mod contention;
+mod metadata;
+
+use core::fmt;
+pub(crate) use metadata::Writing;
+use proptest::collection::vec;
+use proptest::prelude::*;
+use tenure_core::base::level::Level;
+
+#[derive(Clone, Debug)]
+pub(crate) enum Step {
+    Batch {
+        gap: Gap,
+        asks: Vec<Asked>,
+    },
+    Noop {
+        gap: Gap,
+    },
+    Lead {
+        gap: Gap,
+    },
+    /// A server continues from a snapshot.
+    Restart,
+}
+
+/// A request, and until when it may take effect, in nanoseconds after the stamp of its entry.
+/// `None` means without limit.
+#[derive(Clone, Debug)]
+pub(crate) struct Asked {
+    pub(crate) ask: Ask,
+    pub(crate) until: Option<i64>,
+}
+
+/// How the agreed time moves.
+#[derive(Clone, Debug)]
+pub(crate) enum Gap {
+    Millis(u64),
+    /// To the nth of all future deadlines, or one nanosecond before or after it.
+    End {
+        nth: u8,
+        off: i8,
+    },
+    /// To the time at which the nth waiting claim, the latest first, has waited for this many
+    /// minutes, or one nanosecond before or after it. There priorities tie.
+    Waited {
+        nth: u8,
+        minutes: u8,
+        off: i8,
+    },
+    /// The entry is from an older leader.
+    Back(u64),
+}
+
+/// The client that sends a request.
+#[derive(Clone, Debug)]
+pub(crate) enum Sender {
+    /// A connection without session or key.
+    Anonymous,
+    /// A client with an `Idempotency-Key`.
+    Named,
+    Session {
+        nth: u8,
+        number: Number,
+    },
+}
+
+/// The number of a request in its session.
+#[derive(Clone, Debug)]
+pub(crate) enum Number {
+    /// The next number. The client has all answers except the last few.
+    Next { unconfirmed: u8 },
+    /// Too far above the last confirmed one.
+    Beyond,
+    /// A number whose answer was confirmed.
+    Confirmed,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) enum Ask {
+    Acquire(Claim),
+    Release {
+        sender: Sender,
+        grant: u8,
+        key: u8,
+        all: bool,
+    },
+    /// The holder hands the lock to a waiting client.
+    Transfer {
+        sender: Sender,
+        grant: u8,
+        key: u8,
+        ticket: u8,
+    },
+    Renew {
+        sender: Sender,
+        grant: u8,
+        ttl: Option<u8>,
+        /// Whether it names the present state of the lease.
+        knows: u8,
+    },
+    /// Converts some locks of a grant: each key by its index, and a mode as in a claim.
+    Convert {
+        sender: Sender,
+        grant: u8,
+        parts: Vec<(u8, u8)>,
+        wait: u8,
+    },
+    /// An operator takes the grant, or revokes it.
+    Force {
+        sender: Sender,
+        grant: u8,
+        key: u8,
+        after: Option<u8>,
+    },
+    Cancel {
+        sender: Sender,
+        ticket: u8,
+    },
+    Confirm {
+        ticket: u8,
+        by: Server,
+    },
+    /// A server lost the client of a claim, for the last request or an earlier one.
+    Left {
+        ticket: u8,
+        by: Server,
+        last: u8,
+        returns: bool,
+    },
+    /// A client did not get an answer with a static grant.
+    Unheard {
+        answer: u8,
+    },
+    Open {
+        sender: Sender,
+        zone: u8,
+        ttl: u8,
+        name: u8,
+        threads: bool,
+        grace: Option<u8>,
+    },
+    KeepAlive {
+        session: u8,
+        by: Server,
+    },
+    /// A server lost the connection of a session's client.
+    Detach {
+        session: u8,
+        by: Server,
+    },
+    Close {
+        sender: Sender,
+        session: u8,
+    },
+    /// An operator ends the session.
+    Kill {
+        sender: Sender,
+        session: u8,
+    },
+    Resize {
+        sender: Sender,
+        zone: u8,
+        key: u8,
+        capacity: u8,
+    },
+    Write(Writing),
+    /// An operator closes or opens the first zone.
+    Access(u8),
+    /// A storage checks a fence at a gate, or removes the gate.
+    Pass {
+        sender: Sender,
+        grant: u8,
+        key: u8,
+        fence: u8,
+    },
+    /// Sends a request again under its name, sometimes with another content.
+    Again {
+        nth: u8,
+        how: Again,
+    },
+    /// The same bytes are in the log twice.
+    Forwarded {
+        nth: u8,
+    },
+    /// An invalid request.
+    Wrong {
+        sender: Sender,
+        what: u8,
+    },
+}
+
+/// The server that sends a command.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Server {
+    pub(crate) node: u8,
+    /// How many commands of other servers it is late by.
+    pub(crate) late: u8,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) enum Again {
+    Same,
+    OtherWait,
+    /// The same claim with other alternatives.
+    OtherLocks,
+    OtherRequest,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Claim {
+    pub(crate) sender: Sender,
+    pub(crate) zone: u8,
+    pub(crate) parts: Vec<(u8, u8)>,
+    pub(crate) life: u8,
+    pub(crate) wait: u8,
+    pub(crate) reentrant: bool,
+    pub(crate) delay: u8,
+    pub(crate) priority: u8,
+    /// Small numbers mean a claim for any of the locks, and the first one to try.
+    pub(crate) any: u8,
+    pub(crate) tolerates: u8,
+}
+
+/// The number of ways to share a key. The last few do not fit how the key is mostly shared.
+pub(crate) const SHARES: u8 = 16;
+
+/// The level of the rules, mostly that of new clusters.
+pub(crate) fn level() -> impl Strategy<Value = Level> {
+    prop_oneof![1 => Just(Level::FIRST), 1 => Just(Level::IN_TIME), 2 => Just(Level::SENDER_TIME)]
+}
+
+/// A history, which begins with a crowd.
+pub(crate) fn steps(count: core::ops::Range<usize>) -> impl Strategy<Value = Steps> {
+    let all = (contention::crowd(), vec(step(Mood::Usual), count));
+    all.prop_map(|(crowd, rest)| Steps(crowd.into_iter().chain(rest).collect()))
+}
+
+#[derive(Clone, Copy)]
+enum Mood {
+    Usual,
+    Crowd,
+}
+
+impl Mood {
+    /// How often steps are drawn that end grants and claims which others could meet.
+    const fn ends(self, usual: u32) -> u32 {
+        match self {
+            Self::Usual => usual,
+            Self::Crowd => usual.div_ceil(8),
+        }
+    }
+}
+
+/// Steps, printed one on each line.
+#[derive(Clone)]
+pub(crate) struct Steps(pub(crate) Vec<Step>);
+
+impl fmt::Debug for Steps {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.iter().try_for_each(|step| write!(f, "\n  {step:?}"))
+    }
+}
+
+fn step(mood: Mood) -> impl Strategy<Value = Step> {
+    let asks = vec(asked(mood), 1..4);
+    let batch = (gap(mood), asks).prop_map(|(gap, asks)| Step::Batch { gap, asks });
+    prop_oneof![
+        24 => batch,
+        1 => gap(mood).prop_map(|gap| Step::Noop { gap }),
+        1 => gap(mood).prop_map(|gap| Step::Lead { gap }),
+        1 => Just(Step::Restart),
+    ]
+}
+
+fn gap(mood: Mood) -> impl Strategy<Value = Gap> {
+    prop_oneof![
+        240 => Just(Gap::Millis(0)),
+        mood.ends(120) => (1u64..700).prop_map(Gap::Millis),
+        mood.ends(60) => (0u8..3, -1i8..2).prop_map(|(nth, off)| Gap::End { nth, off }),
+        mood.ends(8) => (0u8..4, 1u8..4, -1i8..2)
+            .prop_map(|(nth, minutes, off)| Gap::Waited { nth, minutes, off }),
+        12 => (1u64..2000).prop_map(Gap::Back),
+        mood.ends(6) => (1000u64..8000).prop_map(Gap::Millis),
+        1 => (50_000u64..90_000).prop_map(Gap::Millis),
+    ]
+}
+
+fn sender(mood: Mood) -> impl Strategy<Value = Sender> {
+    let number = prop_oneof![
+        20 => (0u8..3).prop_map(|unconfirmed| Number::Next { unconfirmed }),
+        1 => Just(Number::Beyond),
+        1 => Just(Number::Confirmed),
+    ];
+    let session = (0u8..8, number).prop_map(|(nth, number)| Sender::Session { nth, number });
+    // There are few keys, and a key is free again only after some time.
+    prop_oneof![
+        24 => Just(Sender::Anonymous),
+        mood.ends(16) => Just(Sender::Named),
+        48 => session,
+    ]
+}
+
+fn asked(mood: Mood) -> impl Strategy<Value = Asked> {
+    let until = prop_oneof![
+        12 => Just(None),
+        6 => Just(Some(1_000_000_000)),
+        2 => (-1i64..2).prop_map(Some),
+    ];
+    (ask(mood), until).prop_map(|(ask, until)| Asked { ask, until })
+}
+
+/// The boxes keep what is drawn off the stack, where unoptimized builds have too little room for it.
+fn ask(mood: Mood) -> impl Strategy<Value = Ask> {
+    prop_oneof![
+        50 => to_have(mood).boxed(),
+        mood.ends(20) => to_stay(mood).boxed(),
+        mood.ends(24) => to_end(mood).boxed(),
+    ]
+}
+
+/// Requests of clients that want a lock and meet others.
+fn to_have(mood: Mood) -> impl Strategy<Value = Ask> {
+    prop_oneof![
+        20 => claim(mood).prop_map(Ask::Acquire),
+        8 => (sender(mood), 0u8..8, 0u8..8, 0u8..6)
+            .prop_map(|(sender, grant, key, ticket)| Ask::Transfer { sender, grant, key, ticket }),
+        10 => (sender(mood), 0u8..8, vec((0u8..5, 0u8..SHARES), 1..4), 0u8..8)
+            .prop_map(|(sender, grant, parts, wait)| Ask::Convert { sender, grant, parts, wait }),
+        6 => (0u8..6, server()).prop_map(|(ticket, by)| Ask::Confirm { ticket, by }),
+        7 => (0u8..8, again()).prop_map(|(nth, how)| Ask::Again { nth, how }),
+        2 => (0u8..6).prop_map(|nth| Ask::Forwarded { nth }),
+    ]
+}
+
+fn to_stay(mood: Mood) -> impl Strategy<Value = Ask> {
+    prop_oneof![
+        4 => (sender(mood), 0u8..8, proptest::option::of(0u8..4), 0u8..8)
+            .prop_map(|(sender, grant, ttl, knows)| Ask::Renew { sender, grant, ttl, knows }),
+        3 => open(mood),
+        8 => (0u8..8, server()).prop_map(|(session, by)| Ask::KeepAlive { session, by }),
+        4 => (0u8..8, server()).prop_map(|(session, by)| Ask::Detach { session, by }),
+        6 => metadata::writing(mood).prop_map(Ask::Write),
+        4 => (sender(mood), 0u8..8, 0u8..8, 0u8..12)
+            .prop_map(|(sender, grant, key, fence)| Ask::Pass { sender, grant, key, fence }),
+        mood.ends(2) => (0u8..10).prop_map(Ask::Access),
+        1 => (sender(mood), 0u8..WRONGS).prop_map(|(sender, what)| Ask::Wrong { sender, what }),
+    ]
+}
+
+fn open(mood: Mood) -> impl Strategy<Value = Ask> {
+    let kind = (any::<bool>(), proptest::option::of(0u8..3));
+    (sender(mood), 0u8..ZONES, 0u8..5, 0u8..4, kind).prop_map(
+        |(sender, zone, ttl, name, (threads, grace))| Ask::Open {
+            sender,
+            zone,
+            ttl,
+            name,
+            threads,
+            grace,
+        },
+    )
+}
+
+/// Mostly one of two servers, and in time.
+fn server() -> impl Strategy<Value = Server> {
+    let node = prop_oneof![8 => 1u8..3, 1 => Just(3)];
+    let late = prop_oneof![3 => Just(0), 1 => 1..LATE];
+    (node, late).prop_map(|(node, late)| Server { node, late })
+}
+
+/// Requests that make room for others.
+fn to_end(mood: Mood) -> impl Strategy<Value = Ask> {
+    prop_oneof![
+        8 => (sender(mood), 0u8..8, 0u8..8, any::<bool>())
+            .prop_map(|(sender, grant, key, all)| Ask::Release { sender, grant, key, all }),
+        9 => (sender(mood), 0u8..8, 0u8..8, proptest::option::of(0u8..6))
+            .prop_map(|(sender, grant, key, after)| Ask::Force { sender, grant, key, after }),
+        3 => (sender(mood), 0u8..6).prop_map(|(sender, ticket)| Ask::Cancel { sender, ticket }),
+        8 => (0u8..6, server(), 0u8..8, any::<bool>())
+            .prop_map(|(ticket, by, last, returns)| Ask::Left { ticket, by, last, returns }),
+        4 => (0u8..4).prop_map(|answer| Ask::Unheard { answer }),
+        1 => (sender(mood), 0u8..8).prop_map(|(sender, session)| Ask::Close { sender, session }),
+        1 => (sender(mood), 0u8..8).prop_map(|(sender, session)| Ask::Kill { sender, session }),
+        2 => (sender(mood), 0u8..ZONES, 0u8..8, 1u8..5)
+            .prop_map(|(sender, zone, key, capacity)| Ask::Resize { sender, zone, key, capacity }),
+    ]
+}
+
+/// Drawn numbers of zones are below this. Few mean the second zone, and fewer one for which there
+/// is no room.
+const ZONES: u8 = 40;
+
+/// The number of invalid requests.
+pub(crate) const WRONGS: u8 = 23;
+
+/// Commands of servers are less late than this.
+pub(crate) const LATE: u8 = 8;
+
+fn again() -> impl Strategy<Value = Again> {
+    prop_oneof![
+        4 => Just(Again::Same),
+        1 => Just(Again::OtherWait),
+        1 => Just(Again::OtherLocks),
+        1 => Just(Again::OtherRequest),
+    ]
+}
+
+fn claim(mood: Mood) -> impl Strategy<Value = Claim> {
+    let parts = vec((0u8..4, 0u8..SHARES), 1..4);
+    // In a crowd all clients wait, and keep their locks as long as their sessions last.
+    let (life, wait) = match mood {
+        Mood::Usual => (0u8..6, 0u8..8),
+        Mood::Crowd => (3..6, 5..8),
+    };
+    // Few claims are static with an end.
+    let life = prop_oneof![16 => life, 1 => 6u8..9];
+    let times = (life, wait, 0u8..30, 0u8..12);
+    let kind = (any::<bool>(), 0u8..18, 0u8..8);
+    (sender(mood), 0u8..ZONES, parts, times, kind).prop_map(
+        |(sender, zone, parts, (life, wait, delay, priority), (reentrant, any, tolerates))| Claim {
+            sender,
+            zone,
+            parts,
+            life,
+            wait,
+            reentrant,
+            delay,
+            priority,
+            any,
+            tolerates,
+        },
+    )
+}

@@ -1,0 +1,224 @@
+//! The promises about grants, offers and refusals.
+
+use super::claims::{Claim, Wish, Worker};
+use super::{Held, Ledger, Share};
+use crate::invariants::{Broken, Checked, hold};
+use crate::work::clients::PAIRS;
+use crate::work::limits::Need;
+use crate::work::{Pace, ZONE};
+use tenure_core::base::ids::TicketId;
+use tenure_core::machine::Machine;
+use tenure_core::protocol::answer::{Answer, Event, Grant, Refusal};
+use tenure_core::protocol::command::{Command, Operation};
+use tenure_core::protocol::key::Key;
+use tenure_core::query::{self, ChannelOrder, ItemView};
+
+impl Ledger {
+    /// Follows the answer to a claim.
+    pub(super) fn hear_claim(&mut self, command: &Command, answer: &Answer) -> Checked {
+        let Operation::Acquire(asked) = &command.operation else {
+            return Ok(());
+        };
+        let new = Claim::new(asked, self.now, None);
+        match answer {
+            Answer::Granted(grant) if !grant.replayed => self.hear_grant(&new, grant),
+            Answer::Queued { ticket, .. }
+                if self.waiting.iter().all(|it| it.ticket() != *ticket) =>
+            {
+                let mut claim = Claim::new(asked, self.now, Some(*ticket));
+                claim.lacked = self.lacks(&claim);
+                self.waiting.push(claim);
+                Ok(())
+            }
+            Answer::Refused(Refusal::Limited { .. } | Refusal::NoItem | Refusal::Held { .. })
+                if self.pace == Pace::Calm =>
+            {
+                let is_right = match asked.wait_ms {
+                    0 => !self.is_servable(&new, &self.items.ready()),
+                    _ => self.is_too_large(&new),
+                };
+                hold(is_right, "a refusal has a reason", || format!("{new:?}"))?;
+                self.check_limit_named(&new, answer)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn is_too_large(&self, claim: &Claim) -> bool {
+        self.needs(claim, None).iter().any(|need| need.n > need.max)
+    }
+
+    fn check_limit_named(&self, claim: &Claim, answer: &Answer) -> Checked {
+        let Answer::Refused(Refusal::Limited { limit, .. }) = answer else {
+            return Ok(());
+        };
+        let is_named = |need: &Need| {
+            let used = self.used(|other| other.resource == need.resource);
+            need.limit() == Some(limit.limit()) && limit.used == u64::from(used)
+        };
+        let is_its_own = self.needs(claim, None).iter().any(is_named);
+        let promise = "a refusal names a limit of the claim, with its use";
+        hold(is_its_own, promise, || format!("{limit:?}"))
+    }
+
+    /// Removes a claim from the waiting ones.
+    pub(super) fn leave(&mut self, ticket: TicketId) -> Result<Claim, Broken> {
+        let found = self.waiting.iter().position(|it| it.ticket() == ticket);
+        let at = found.ok_or_else(|| Broken("a wait ends once", ticket.to_string()))?;
+        Ok(self.waiting.remove(at))
+    }
+
+    pub(super) fn hear_end(&mut self, ticket: TicketId, answer: &Answer) -> Checked {
+        let claim = self.leave(ticket)?;
+        match (answer, &claim.wish) {
+            (Answer::Granted(grant), wish) => {
+                match wish {
+                    Wish::Item(_) => self.meet("a waiting worker gets an item"),
+                    Wish::Locks(_, Some(_)) => self.meet("a waiting claim gets permits"),
+                    Wish::Locks(_, None) => {}
+                }
+                self.hear_grant(&claim, grant)
+            }
+            (Answer::Refused(Refusal::Limited { .. }), _) => {
+                let promise = "a limit ends a wait only if the claim can never fit";
+                hold(self.is_too_large(&claim), promise, || format!("{claim:?}"))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Follows an offer. `later` are the events after it, and `machine` has applied the entry.
+    pub(super) fn hear_offer(
+        &mut self,
+        ticket: TicketId,
+        later: &[Event],
+        machine: &Machine,
+    ) -> Checked {
+        let mut claim = self.leave(ticket)?;
+        let channel = match &claim.wish {
+            Wish::Item(worker) => offered_channel((ticket, worker), later, machine),
+            Wish::Locks(..) => None,
+        };
+        if channel.is_some() {
+            self.meet("an item is offered");
+        }
+        let share = self.serve(&claim, channel)?;
+        claim.be_offered(share);
+        self.waiting.push(claim);
+        Ok(())
+    }
+
+    fn hear_grant(&mut self, claim: &Claim, grant: &Grant) -> Checked {
+        let channel = matches!(claim.wish, Wish::Item(_)).then(|| grant.key().clone());
+        let share = match claim.offer() {
+            Some(offer) => offer.clone(),
+            None => self.serve(claim, channel)?,
+        };
+        if let Some(channel) = share.channel.as_ref().filter(|_| self.pace == Pace::Calm) {
+            let is_ready = self.items.take(channel, grant.fence, &grant.holder);
+            hold(is_ready, "a worker gets an item", || format!("{grant:?}"))?;
+        }
+        self.held.push(Held {
+            fence: grant.fence,
+            share,
+            session: grant.session,
+            delay_ms: grant.delay_ms,
+            free_from: None,
+        });
+        Ok(())
+    }
+
+    /// Checks that a claim may be offered or granted its locks, and returns them.
+    fn serve(&mut self, claim: &Claim, channel: Option<Key>) -> Result<Share, Broken> {
+        let needs = self.needs(claim, channel.as_ref());
+        let full = needs.iter().find(|need| !self.has_room(need));
+        let promise = "no limit is exceeded, and no lock or channel has two holders";
+        hold(full.is_none(), promise, || format!("{full:?}"))?;
+        let is_alike = |other: &&Claim| self.is_in_order && other.wish == claim.wish;
+        let passed = self.before(claim).find(is_alike);
+        let promise = "equal claims are served in turn";
+        hold(passed.is_none(), promise, || format!("{passed:?}"))?;
+        let mut limits = needs.iter().filter_map(Need::limit);
+        if limits.any(|name| name.contains('/')) {
+            self.meet("an override counts");
+        }
+        if let (Wish::Item(worker), Some(channel)) = (&claim.wish, &channel) {
+            let promise = "a worker gets a channel that it accepts";
+            hold(self.accepts(worker, channel), promise, || {
+                channel.to_string()
+            })?;
+            match self.is_in_order {
+                true => self.check_choice((claim, worker), channel)?,
+                false => self.overdue.clear(),
+            }
+        }
+        Ok(Share { needs, channel })
+    }
+
+    /// Checks the order among channels.
+    fn check_choice(&mut self, (claim, worker): (&Claim, &Worker), chosen: &Key) -> Checked {
+        // An earlier claim may be about to take a counter that has room.
+        let wanted = self.before(claim).flat_map(|other| self.needs(other, None));
+        let wanted: Vec<_> = wanted.map(|need| need.resource).collect();
+        let is_free = |need: &Need| self.has_room(need) && !wanted.contains(&need.resource);
+        let is_open = |key: &Key| self.needs(claim, Some(key)).iter().all(is_free);
+        let mut open = self.items.ready();
+        open.retain(|ItemView { channel, .. }| {
+            channel == chosen || self.accepts(worker, channel) && is_open(channel)
+        });
+        if worker.order == ChannelOrder::Priority {
+            open.sort_by_key(|item| 9 - item.priority);
+        }
+        let open: Vec<Key> = open.into_iter().map(|item| item.channel).collect();
+        if open.len() > 1 {
+            self.meet(&format!("chosen among several: {}", worker.order.name()));
+        }
+        let is_right = match worker.order {
+            ChannelOrder::Oldest | ChannelOrder::Priority => open.first() == Some(chosen),
+            ChannelOrder::Random => open.contains(chosen),
+            ChannelOrder::RoundRobin => self.is_fair_turn(worker, chosen, &open),
+        };
+        let shown = || format!("{worker:?} gets {chosen} of {open:?}");
+        hold(is_right, "a worker gets the next channel", shown)
+    }
+
+    /// Whether a round robin returns to a channel only after all that it could have taken meanwhile.
+    fn is_fair_turn(&mut self, worker: &Worker, chosen: &Key, open: &[Key]) -> bool {
+        let mut is_fair = true;
+        let all = self.overdue.iter_mut();
+        for ((_, channel), overdue) in all.filter(|((of, _), _)| of == worker) {
+            let overdue = overdue.get_or_insert_with(|| open.to_vec());
+            overdue.retain(|key| open.contains(key) && key != chosen);
+            is_fair &= channel != chosen || overdue.is_empty();
+        }
+        let turn = (worker.clone(), chosen.clone());
+        self.overdue.retain(|(earlier, _)| *earlier != turn);
+        self.overdue.push((turn, None));
+        is_fair
+    }
+}
+
+/// The channel that is offered to a worker. `None` if the offer ends unused in the same entry.
+fn offered_channel(
+    (offered, worker): (TicketId, &Worker),
+    later: &[Event],
+    machine: &Machine,
+) -> Option<Key> {
+    for event in later {
+        match event {
+            Event::Ended {
+                ticket,
+                answer: Answer::Granted(grant),
+            } if *ticket == offered => return Some(grant.key().clone()),
+            Event::Ended { ticket, .. } | Event::PassedOver { ticket } if *ticket == offered => {
+                return None;
+            }
+            _ => {}
+        }
+    }
+    let channel = |pairs| Key::channel(&worker.queue, Key::from_pair_list(pairs).ok().as_ref());
+    PAIRS.into_iter().flat_map(channel).find(|channel| {
+        let lock = query::inspect(machine, ZONE, channel, machine.stamp());
+        lock.waiters.iter().any(|waiter| waiter.ticket == offered)
+    })
+}

@@ -1,0 +1,108 @@
+//! The promises about the state after an entry.
+
+use super::Ledger;
+use super::claims::Wish;
+use crate::invariants::{Checked, hold};
+use crate::run::same;
+use crate::work::limits::Need;
+use crate::work::{Pace, ZONE, is_settled};
+use tenure_core::config::Reach;
+use tenure_core::machine::Machine;
+use tenure_core::query::{self, ItemState, ItemView, LimitQuery};
+
+impl Ledger {
+    pub(super) fn check_state(&mut self, machine: &Machine, items: &[ItemView]) -> Checked {
+        self.accounts.check(items, self.now)?;
+        for case in self.items.take_met() {
+            self.meet(case);
+        }
+        if self.pace == Pace::Calm {
+            same(
+                "the model has the same items",
+                &self.items.listed(),
+                &items.to_vec(),
+            )?;
+        }
+        // The round robin of a queue without items begins anew.
+        self.overdue
+            .retain(|((_, last), _)| items.iter().any(|it| it.channel.queue() == last.queue()));
+        if !is_settled(machine) {
+            self.meet("work is left");
+            return Ok(());
+        }
+        self.check_use(machine)?;
+        self.check_workers(items)?;
+        let is_begun = |it: &ItemView| matches!(it.state, ItemState::Taken | ItemState::Retrying);
+        let mut ready = items.to_vec();
+        ready.retain(|item| {
+            let mut own = items.iter().filter(|it| it.channel == item.channel);
+            item.state == ItemState::Waiting && !own.any(is_begun)
+        });
+        let mut present = self.waiting.iter().filter(|claim| claim.is_present());
+        let idle = present.find(|claim| self.is_servable(claim, &ready));
+        hold(
+            idle.is_none(),
+            "no claim or worker waits without a reason",
+            || format!("{idle:?} beside {:#?}", self.held),
+        )?;
+        for case in self.reasons_to_wait(&ready) {
+            self.meet(case);
+        }
+        Ok(())
+    }
+
+    /// Checks that the limits count the permits of the grants and offers, and no others.
+    fn check_use(&self, machine: &Machine) -> Checked {
+        let page = query::limits(machine, ZONE, &LimitQuery::default(), &Reach::ALL);
+        let rows = page.expect("a list").rows;
+        let shown = rows.iter().map(|row| (&*row.name, row.max, row.used));
+        let mut shown: Vec<_> = shown.collect();
+        shown.sort_unstable();
+        let used = |name| u64::from(self.used(|need| need.limit() == Some(name)));
+        let known = self.rules.listed().into_iter();
+        let known: Vec<_> = known.map(|(name, max)| (name, max, used(name))).collect();
+        same("no permit is lost", &known, &shown)
+    }
+
+    /// Checks that each worker has one item of its channel, and that each taken item has a worker.
+    fn check_workers(&self, items: &[ItemView]) -> Checked {
+        let held = self.held.iter().filter(|held| held.free_from.is_none());
+        let known = held.filter_map(|held| Some((Some(held.fence), held.share.channel.as_ref()?)));
+        let taken = items.iter().filter(|item| item.state == ItemState::Taken);
+        let mut shown: Vec<_> = taken.map(|item| (item.fence, &item.channel)).collect();
+        shown.sort_by_key(|(fence, _)| *fence);
+        same("a worker has one item", &known.collect(), &shown)
+    }
+
+    /// The situations in which claims wait.
+    fn reasons_to_wait(&self, ready: &[ItemView]) -> Vec<&'static str> {
+        let mut cases = Vec::new();
+        let is_over = |need: &Need| self.used(|it| it.resource == need.resource) > need.max;
+        for claim in self.waiting.iter().filter(|claim| claim.is_present()) {
+            let lacks = self.lacks(claim);
+            let has_moved = lacks.iter().all(|it| !claim.lacked.contains(it));
+            if has_moved && !lacks.is_empty() && !claim.lacked.is_empty() {
+                cases.push("a claim waits for another lock than at first");
+            }
+            let Wish::Item(worker) = &claim.wish else {
+                continue;
+            };
+            let channels = ready.iter().map(|item| &item.channel);
+            for channel in channels.filter(|channel| worker.selects(channel)) {
+                let mut lost = self.held.iter().filter(|it| it.free_from > Some(self.now));
+                let is_full = |need: &Need| need.limit().is_some() && !self.has_room(need);
+                if !self.accepts(worker, channel) {
+                    cases.push("a channel is stopped by a taint");
+                } else if lost.any(|held| held.share.channel.as_ref() == Some(channel)) {
+                    cases.push("a channel is stopped by a lock delay");
+                } else if self.needs(claim, Some(channel)).iter().any(is_full) {
+                    cases.push("a channel is stopped by a limit");
+                }
+                if self.needs(claim, Some(channel)).iter().any(is_over) {
+                    cases.push("a maximum is below its use");
+                }
+            }
+        }
+        cases
+    }
+}

@@ -1,0 +1,148 @@
+//! Limits, and the counters of a claim.
+
+use tenure_core::protocol::answer::{Answer, Refusal, Table};
+use tenure_core::protocol::key::{Key, Value};
+use tenure_core::query::Group;
+
+pub(super) type Pairs = Vec<(String, Value)>;
+
+/// More permits than all claims take together.
+pub(super) const MANY: u32 = 1000;
+
+/// Something of which there is a limited amount.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) enum Resource {
+    /// The name of a limit, and the values that it counts.
+    Counter(String, Pairs),
+    /// An ordinary lock, or a channel.
+    Lock(Key),
+}
+
+/// What a claim takes of a resource. An exclusive claim takes all of a lock.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Need {
+    pub(super) resource: Resource,
+    pub(super) n: u32,
+    pub(super) max: u32,
+}
+
+impl Need {
+    pub(super) fn of_lock(key: &Key, is_exclusive: bool) -> Self {
+        Self {
+            resource: Resource::Lock(key.clone()),
+            n: if is_exclusive { MANY } else { 1 },
+            max: MANY,
+        }
+    }
+
+    /// The name of the limit, if the resource is a counter.
+    pub(super) fn limit(&self) -> Option<&str> {
+        match &self.resource {
+            Resource::Counter(name, _) => Some(name),
+            Resource::Lock(_) => None,
+        }
+    }
+}
+
+struct Rule {
+    name: String,
+    /// Ordered by name. That of an override includes the pairs of its limit.
+    group: Vec<(String, Option<Value>)>,
+    max: Option<u32>,
+}
+
+impl Rule {
+    fn applies_to(&self, pairs: &Pairs) -> bool {
+        self.group.iter().all(|(name, wanted)| {
+            let mut named = pairs.iter().filter(|(other, _)| other == name);
+            named.any(|(_, value)| wanted.as_ref().is_none_or(|wanted| wanted == value))
+        })
+    }
+}
+
+/// The limit that an override with this name replaces.
+fn overridden(name: &str) -> Option<&str> {
+    name.split_once('/').map(|(limit, _)| limit)
+}
+
+pub(super) struct Rules {
+    all: Vec<Rule>,
+    most: usize,
+}
+
+impl Rules {
+    pub(super) const fn new(most: usize) -> Self {
+        let all = Vec::new();
+        Self { all, most }
+    }
+
+    /// The names and maxima, ordered by name.
+    pub(super) fn listed(&self) -> Vec<(&str, Option<u32>)> {
+        let mut all: Vec<_> = self.all.iter().map(|it| (&*it.name, it.max)).collect();
+        all.sort_unstable();
+        all
+    }
+
+    /// What a claim for `n` permits with these pairs takes of the limits.
+    pub(super) fn needs(&self, pairs: &Pairs, n: u32) -> Vec<Need> {
+        let applying = || self.all.iter().filter(|rule| rule.applies_to(pairs));
+        let counts = |rule: &&Rule| applying().all(|it| overridden(&it.name) != Some(&rule.name));
+        let need = |rule: &Rule| {
+            let mut values = pairs.clone();
+            values.retain(|(name, _)| rule.group.iter().any(|(other, _)| other == name));
+            Need {
+                resource: Resource::Counter(rule.name.clone(), values),
+                n,
+                max: rule.max.unwrap_or(MANY),
+            }
+        };
+        applying().filter(counts).map(need).collect()
+    }
+
+    pub(super) fn set(
+        &mut self,
+        name: &str,
+        group: &Group,
+        max: Option<u32>,
+    ) -> Result<Answer, Refusal> {
+        let mut group = group.pairs();
+        if let Some(limit) = overridden(name) {
+            let limit = self.all.iter().find(|rule| rule.name == limit);
+            for (name, value) in &limit.ok_or(Refusal::NoSuchLimit)?.group {
+                match group.iter().find(|(other, _)| other == name) {
+                    None => group.push((name.clone(), value.clone())),
+                    Some((_, own)) if value.is_none() || own == value => {}
+                    Some(_) => return Err(Refusal::OtherGroup),
+                }
+            }
+            group.sort_by(|a, b| a.0.cmp(&b.0));
+        }
+        if let Some(old) = self.all.iter_mut().find(|rule| rule.name == name) {
+            if old.group != group {
+                return Err(Refusal::OtherGroup);
+            }
+            old.max = max;
+            return Ok(Answer::LimitSet { is_new: false });
+        }
+        let is_same = |it: &&Rule| it.group == group && overridden(&it.name) == overridden(name);
+        if let Some(other) = self.all.iter().find(is_same) {
+            let by = other.name.clone();
+            return Err(Refusal::GroupInUse { by });
+        }
+        if self.all.len() == self.most {
+            return Err(Refusal::Quota { what: Table::Rules });
+        }
+        let name = name.to_owned();
+        self.all.push(Rule { name, group, max });
+        Ok(Answer::LimitSet { is_new: true })
+    }
+
+    pub(super) fn remove(&mut self, name: &str) -> Result<Answer, Refusal> {
+        let before = self.all.len();
+        self.all
+            .retain(|rule| rule.name != name && overridden(&rule.name) != Some(name));
+        let overrides = (before - self.all.len()).checked_sub(1);
+        let overrides = overrides.ok_or(Refusal::NoSuchLimit)? as u64;
+        Ok(Answer::LimitRemoved { overrides })
+    }
+}

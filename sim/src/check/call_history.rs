@@ -1,0 +1,121 @@
+//! The calls of clients and their answers, by lock and in true time. A linearizability checker uses
+//! this history, which contains nothing of the log.
+
+use crate::Nanos;
+use std::collections::BTreeMap;
+use tenure_core::base::ids::Fence;
+use tenure_core::protocol::command::Mode;
+use tenure_core::protocol::key::Key;
+
+/// A request together with its answer.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub enum Told {
+    /// A grant. If it is `kept`, only a release ends it; others may end by time.
+    Granted {
+        /// The fence of the grant.
+        fence: Fence,
+        /// The mode of the grant.
+        mode: Mode,
+        /// Whether the grant never expires.
+        kept: bool,
+    },
+    /// A release. Without an answer it may or may not have happened.
+    Released {
+        /// The fence of the grant.
+        fence: Fence,
+        /// Whether the grant had ended before.
+        already: bool,
+    },
+    /// A conversion to a weaker mode. Without an answer it may or may not have happened.
+    Converted {
+        /// The fence of the grant.
+        fence: Fence,
+        /// The new mode.
+        mode: Mode,
+    },
+    /// A read of the lock.
+    Read {
+        /// The fences of the holders.
+        fences: Vec<Fence>,
+    },
+}
+
+/// One call of a client, with its answer.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Call {
+    /// The client that made the call.
+    pub client: usize,
+    /// The lock.
+    pub key: Key,
+    /// When the request was first sent.
+    pub called: Nanos,
+    /// When the answer came; none if the client gave up or died.
+    pub returned: Option<Nanos>,
+    /// The request and its answer.
+    pub told: Told,
+}
+
+/// All calls of a run.
+#[derive(Debug, Default)]
+pub struct Calls {
+    done: Vec<Call>,
+    /// Releases and conversions to weaker modes that are not answered yet.
+    open: BTreeMap<(usize, Fence, Key), Call>,
+}
+
+impl Calls {
+    /// A call was answered.
+    pub fn on_answer(&mut self, call: Call) {
+        if let Told::Released { fence, .. } | Told::Converted { fence, .. } = call.told {
+            self.open.remove(&(call.client, fence, call.key.clone()));
+        }
+        self.done.push(call);
+    }
+
+    /// A client asks to release a lock, which may happen at any time from now on.
+    pub fn on_release(&mut self, client: usize, key: &Key, called: Nanos, fence: Fence) {
+        let call = Call {
+            client,
+            key: key.clone(),
+            called,
+            returned: None,
+            told: Told::Released {
+                fence,
+                already: true,
+            },
+        };
+        self.open
+            .entry((client, fence, key.clone()))
+            .or_insert(call);
+    }
+
+    /// A client asks for a weaker mode, which it may get at any time from now on.
+    pub fn on_convert(
+        &mut self,
+        client: usize,
+        key: &Key,
+        called: Nanos,
+        (fence, mode): (Fence, Mode),
+    ) {
+        let call = Call {
+            client,
+            key: key.clone(),
+            called,
+            returned: None,
+            told: Told::Converted { fence, mode },
+        };
+        self.open.insert((client, fence, key.clone()), call);
+    }
+
+    /// An operator asks to take a grant, which may end at any time from now on.
+    pub fn on_taken(&mut self, key: &Key, called: Nanos, fence: Fence) {
+        self.on_release(usize::MAX, key, called, fence);
+    }
+
+    /// All calls. Those without an answer are last.
+    pub fn take(&mut self) -> Vec<Call> {
+        let mut calls = std::mem::take(&mut self.done);
+        calls.extend(std::mem::take(&mut self.open).into_values());
+        calls
+    }
+}

@@ -1,0 +1,138 @@
+//! A request takes effect once, whichever server carried it and however often it was sent.
+
+use super::Violations;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+use tenure_core::base::ids::{RequestId, SessionId, ZoneId};
+use tenure_core::base::limits::DEDUPE_MS;
+use tenure_core::base::time::ClusterTime;
+use tenure_core::protocol::answer::Answer;
+use tenure_core::protocol::command::{Client, Command, CommandId};
+
+/// What makes two commands the same request.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+enum Identity {
+    CommandId(CommandId),
+    Key(ZoneId, RequestId),
+    Session(SessionId, u64),
+}
+
+fn identity(command: &Command) -> Identity {
+    match command.client {
+        Client::None => Identity::CommandId(command.command_id),
+        Client::Key(id) => Identity::Key(command.zone, id),
+        Client::Session { id, seq, .. } => Identity::Session(id, seq.get()),
+    }
+}
+
+/// The effects of requests.
+#[derive(Debug, Default)]
+pub struct Once {
+    effects: BTreeMap<Identity, (Effect, ClusterTime)>,
+    ends: BTreeMap<Identity, Answer>,
+    /// Requests that were refused.
+    refused: BTreeSet<Identity>,
+    /// The names of dry runs.
+    questions: BTreeSet<Identity>,
+}
+
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+enum Effect {
+    Granted(u64),
+    Queued(u64),
+    Opened(u128),
+}
+
+fn effect(answer: &Answer) -> Option<Effect> {
+    match answer {
+        Answer::Granted(grant) if !grant.replayed => Some(Effect::Granted(grant.fence.get())),
+        Answer::Queued { ticket, .. } => Some(Effect::Queued(ticket.get())),
+        Answer::SessionOpened { session, .. } => Some(Effect::Opened(session.get())),
+        _ => None,
+    }
+}
+
+impl Once {
+    /// Whether this is a remembered answer to a retry, which changes nothing.
+    pub fn is_retold(
+        &mut self,
+        command: &Command,
+        answer: &Answer,
+        errors: &mut Violations,
+    ) -> bool {
+        errors.check(
+            !self.questions.contains(&identity(command)),
+            "a dry run changes nothing",
+            || format!("{command:?} was answered {answer:?}"),
+        );
+        let ends = !matches!(
+            answer,
+            Answer::Granted(_)
+                | Answer::Queued { .. }
+                | Answer::Offered { .. }
+                | Answer::Renewed { .. }
+                | Answer::SessionOpened { .. }
+                | Answer::KeptAlive { .. }
+                | Answer::Configured { .. }
+                | Answer::Refused(_)
+        );
+        if !ends {
+            return false;
+        }
+        let identity = identity(command);
+        let Some(before) = self.ends.get(&identity) else {
+            self.ends.insert(identity, answer.clone());
+            return false;
+        };
+        errors.check(before == answer, "a retry gets its answer", || {
+            format!("{identity:?}: {before:?}, then {answer:?}")
+        });
+        true
+    }
+
+    /// Whether a request is refused for the first time. When the refusal is repeated from memory,
+    /// its reason may be gone.
+    pub fn is_refused_first(&mut self, command: &Command) -> bool {
+        self.refused.insert(identity(command))
+    }
+
+    /// A client asks for a dry run. Without a name it can't be told from a real command.
+    pub fn on_dry_run(&mut self, command: &Command) {
+        if command.client != Client::None {
+            self.questions.insert(identity(command));
+        }
+    }
+
+    /// A command was answered. Checks that an earlier copy of it had no other effect, and that it came
+    /// in time.
+    pub fn on_answer(
+        &mut self,
+        command: &Command,
+        answer: &Answer,
+        stamp: ClusterTime,
+        errors: &mut Violations,
+    ) {
+        let Some(effect) = effect(answer) else {
+            return;
+        };
+        let identity = identity(command);
+        if let Some((before, when)) = self.effects.get(&identity) {
+            let window = Duration::from_millis(DEDUPE_MS);
+            let remembered = match identity {
+                Identity::Key(..) => stamp < when.plus(window),
+                Identity::CommandId(_) | Identity::Session(..) => true,
+            };
+            let again = remembered && *before != effect;
+            errors.check(!again, "a request has its effect once", || {
+                format!("{identity:?}: {before:?}, and again {effect:?}")
+            });
+        }
+        let before = self.effects.insert(identity, (effect, stamp));
+        let is_known = before.is_some_and(|(before, _)| before == effect);
+        errors.check(
+            is_known || command.validity.until >= stamp,
+            "nothing takes effect after its time",
+            || format!("{command:?}: {effect:?} at {stamp:?}"),
+        );
+    }
+}

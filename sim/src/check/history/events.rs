@@ -1,0 +1,48 @@
+//! The event history that servers report: it tells what happened, without gaps.
+
+use super::History;
+use crate::check::Violations;
+use crate::workload::ZONE;
+use tenure_core::config::Reach;
+use tenure_core::query::{EventId, EventPage, EventQuery, Transition, event_page};
+
+impl History {
+    /// A client got a page of the history of some locks.
+    pub fn on_past(&self, asked: &EventQuery, page: &EventPage, errors: &mut Violations) {
+        let asked_after = asked.after.unwrap_or_default();
+        let first = page.transitions.first().map(|first| first.moment);
+        let after = match first {
+            // The server may have forgotten earlier events. It says so.
+            Some(first) if page.is_cut => EventId {
+                number: first.number - 1,
+                ..first
+            },
+            _ => asked_after,
+        };
+        errors.check(
+            page.upto >= asked_after,
+            "a watcher never goes back",
+            || format!("after {asked_after}, upto {}", page.upto),
+        );
+        let truth = event_page(
+            &self.machine,
+            ZONE,
+            &EventQuery {
+                of: asked.of.clone(),
+                after: Some(after),
+                limit: page.transitions.len() + 1,
+            },
+            &Reach::ALL,
+        );
+        if truth.is_cut || page.is_cut && first.is_none() {
+            return;
+        }
+        let truth = truth.transitions.into_iter();
+        let truth: Vec<Transition> = truth.filter(|one| one.moment <= page.upto).collect();
+        errors.check(
+            truth == page.transitions,
+            "what is told of the past is all that happened",
+            || format!("{asked:?}: told {page:?}, the log says {truth:?}"),
+        );
+    }
+}

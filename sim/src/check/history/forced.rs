@@ -1,0 +1,142 @@
+//! Grants and sessions that operators end, by the log.
+
+use super::super::Violations;
+use super::super::lease_validity::Beliefs;
+use super::History;
+use crate::run::coverage::{Mark, Marks};
+use std::collections::BTreeSet;
+use tenure_core::base::ids::{Fence, SessionId, Slot, ZoneId};
+use tenure_core::base::time::ClusterTime;
+use tenure_core::protocol::answer::Blocker;
+use tenure_core::protocol::command::{Command, Force, Kill, Operation};
+use tenure_core::protocol::key::Key;
+
+/// What operators took or revoked.
+#[derive(Debug, Default)]
+pub(super) struct Taken {
+    all: BTreeSet<(ZoneId, Fence)>,
+    /// Grants that operators revoked with a delay.
+    wanted: BTreeSet<(ZoneId, Fence)>,
+    /// Taken grants that were not passed to the other checkers yet.
+    news: Vec<(Key, Fence)>,
+    /// Sessions that operators ended.
+    sessions: BTreeSet<SessionId>,
+}
+
+impl History {
+    /// A grant ended because an operator took it.
+    pub(super) fn on_taken(
+        &mut self,
+        zone: ZoneId,
+        keys: &[Key],
+        fence: Fence,
+        errors: &mut Violations,
+    ) {
+        self.locks.on_taken(zone, fence, self.stamp, errors);
+        self.lateness.on_ended((zone, fence));
+        self.taken.all.insert((zone, fence));
+        let news = keys.iter().map(|key| (key.clone(), fence));
+        self.taken.news.extend(news);
+    }
+
+    /// An operator revoked a grant: its holder keeps it until `last` at most.
+    pub(super) fn on_wanted_back(
+        &mut self,
+        place: (ZoneId, Fence),
+        last: ClusterTime,
+        errors: &mut Violations,
+    ) {
+        self.taken.wanted.insert(place);
+        self.locks.on_wanted_back(place, last, errors);
+    }
+
+    /// Whether an operator revoked a grant.
+    pub fn is_wanted_back(&self, zone: ZoneId, fence: Fence) -> bool {
+        self.taken.wanted.contains(&(zone, fence))
+    }
+
+    /// A session ended because an operator killed it. All its grants are dead at once, though their
+    /// events may follow in later entries, as far as those have room.
+    pub(super) fn on_killed(
+        &mut self,
+        slot: Slot,
+        session: SessionId,
+        beliefs: &mut Beliefs,
+        errors: &mut Violations,
+    ) {
+        for (zone, fence) in self.locks.on_session_killed(session, errors) {
+            beliefs.on_taken(zone, fence, slot);
+        }
+        self.taken.sessions.insert(session);
+    }
+
+    /// An operator was told that a session ended. Checks that it is the named session, and that it
+    /// has ended.
+    pub(super) fn on_kill_answered(
+        &self,
+        kill: &Kill,
+        session: SessionId,
+        errors: &mut Violations,
+    ) {
+        let is_so = self.is_killed(session) && kill.session == session;
+        errors.check(is_so, "what is taken is what was looked at", || {
+            format!("{kill:?} was answered {session}")
+        });
+    }
+
+    /// Whether an operator ended a session.
+    pub fn is_killed(&self, session: SessionId) -> bool {
+        self.taken.sessions.contains(&session)
+    }
+
+    /// An operator was told that a grant was taken or revoked. Checks that it is the grant that the
+    /// operator looked at, and that it has ended or has an end.
+    pub(super) fn on_forced(
+        &self,
+        zone: ZoneId,
+        force: &Force,
+        (fence, hard): (Fence, bool),
+        errors: &mut Violations,
+    ) {
+        let is_gone = self.taken.all.contains(&(zone, fence));
+        let stands = self.locks.live(zone, fence).is_some();
+        let is_so = if hard {
+            is_gone && !stands
+        } else {
+            stands && self.is_wanted_back(zone, fence)
+        };
+        errors.check(
+            is_so && force.fence == fence && hard == force.after_ms.is_none(),
+            "what is taken is what was looked at",
+            || format!("{force:?} was answered {fence}; taken {is_gone}, standing {stands}"),
+        );
+    }
+
+    /// An operator was told that the grant changed meanwhile. Checks that the old grant is gone,
+    /// and that the reported holders exist.
+    pub(super) fn note_changed(
+        &self,
+        command: &Command,
+        by: &[Blocker],
+        errors: &mut Violations,
+        marks: &mut Marks,
+    ) {
+        marks.hit(Mark::FenceChanged);
+        let Operation::Force(force) = &command.operation else {
+            return;
+        };
+        let (zone, key) = (command.zone, &force.key);
+        let live = self.locks.live(zone, force.fence);
+        let stands = live.is_some_and(|live| live.parts.of(key).is_some());
+        let mut by_all = by.iter();
+        let is_so = !stands && by_all.all(|one| self.locks.keeps_out(zone, one.fence, key));
+        errors.check(is_so, "no refusal without its reason", || {
+            format!("{force:?} was refused because of {by:?}")
+        });
+    }
+
+    /// The taken grants since the last call, by lock.
+    pub fn take_taken(&mut self) -> Vec<(Key, Fence)> {
+        std::mem::take(&mut self.taken.news)
+    }
+}

@@ -1,0 +1,168 @@
+//! What clients believe to hold, in true time. No lock may be granted while another client, whose
+//! clock keeps its specification, still believes to hold it.
+
+use super::Violations;
+use super::locks::{compatible, converted};
+use crate::Nanos;
+use std::collections::BTreeMap;
+use tenure_core::base::ids::{Fence, Slot, ZoneId};
+use tenure_core::protocol::answer::Grant;
+use tenure_core::protocol::lock_set::{Part, Parts};
+
+/// Whether two claims ask for the same key in modes that exclude each other.
+fn meets(one: &Parts, other: &Parts) -> bool {
+    let meets = |part: &Part| {
+        let same = other.of(&part.key);
+        same.is_some_and(|other| !compatible(part.mode, other.mode))
+    };
+    one.iter().any(meets)
+}
+
+/// A client's belief that it holds these locks, until `until`.
+#[derive(Clone, Debug)]
+struct Belief {
+    client: usize,
+    parts: Parts,
+    until: Nanos,
+}
+
+/// The beliefs of all clients.
+#[derive(Debug, Default)]
+pub struct Beliefs {
+    held: BTreeMap<(ZoneId, Fence), Belief>,
+    /// The grants that operators took, and their positions in the log. The old holder may believe
+    /// in its grant for a while, and the next holder does not wait for that (rule 16).
+    taken: BTreeMap<(ZoneId, Fence), Slot>,
+    /// Grants that a conversion replaced, with the fence of the new grant.
+    replaced: BTreeMap<(ZoneId, Fence), Fence>,
+}
+
+impl Beliefs {
+    /// A client was told that it holds these locks, and believes that until `until`.
+    pub fn on_held(
+        &mut self,
+        now: Nanos,
+        client: usize,
+        (place, parts): ((ZoneId, Fence), &Parts),
+        until: Nanos,
+        errors: &mut Violations,
+    ) {
+        self.held.retain(|_, belief| belief.until > now);
+        if self.is_taken(place.0, place.1) {
+            return; // only the fence protects the storage from the old holder
+        }
+        for ((zone, fence), other) in &self.held {
+            let same = *fence == place.1 || *zone != place.0;
+            errors.check(
+                same || until <= now || !meets(&other.parts, parts),
+                "mutual exclusion in real time",
+                || {
+                    format!(
+                        "clients {} (fence {fence}) and {client} (fence {}) both hold {parts:?}",
+                        other.client, place.1
+                    )
+                },
+            );
+        }
+        let belief = Belief {
+            client,
+            parts: parts.clone(),
+            until,
+        };
+        self.held.insert(place, belief);
+    }
+
+    /// The holder asked for a weaker mode, and relies on no more from then on.
+    pub fn on_less(&mut self, place: (ZoneId, Fence), part: &Part) {
+        if let Some(belief) = self.held.get_mut(&place) {
+            belief.parts = converted(&belief.parts, part);
+        }
+    }
+
+    /// The holder has a stronger mode under a new fence. It relies on what it had before without a
+    /// break.
+    pub fn on_replaced(&mut self, (zone, old): (ZoneId, Fence), new: Fence) {
+        self.replaced.insert((zone, old), new);
+        if let Some(belief) = self.held.remove(&(zone, old)) {
+            self.held.insert((zone, new), belief);
+        }
+    }
+
+    /// The latest grant that replaced this one by conversions, or the grant itself.
+    fn last(&self, zone: ZoneId, mut fence: Fence) -> (ZoneId, Fence) {
+        while let Some(next) = self.replaced.get(&(zone, fence)) {
+            fence = *next;
+        }
+        (zone, fence)
+    }
+
+    /// An operator took a grant at this position of the log.
+    pub fn on_taken(&mut self, zone: ZoneId, fence: Fence, slot: Slot) {
+        self.held.remove(&(zone, fence));
+        self.taken.insert((zone, fence), slot);
+    }
+
+    /// Whether an operator took a grant.
+    pub fn is_taken(&self, zone: ZoneId, fence: Fence) -> bool {
+        self.taken.contains_key(&self.last(zone, fence))
+    }
+
+    /// The client believes in its grant until `until`, because of an answer decided at `slot`.
+    pub fn on_extended(
+        &mut self,
+        place: (ZoneId, Fence),
+        until: Nanos,
+        slot: Slot,
+        errors: &mut Violations,
+    ) {
+        let is_late = self.taken.get(&place).is_some_and(|taken| *taken < slot);
+        errors.check(
+            !is_late,
+            "no client relies longer on a lock that was taken",
+            || format!("{place:?} was taken before {slot}, which lets it be believed in"),
+        );
+        if let Some(belief) = self.held.get_mut(&place) {
+            belief.until = belief.until.max(until);
+        }
+    }
+
+    /// The client asked for a shorter time to live, which may count at once.
+    pub fn on_shortened(&mut self, place: (ZoneId, Fence), until: Nanos) {
+        if let Some(belief) = self.held.get_mut(&place) {
+            belief.until = belief.until.min(until);
+        }
+    }
+
+    /// The client no longer believes in a grant: it asked to release the lock, or died.
+    pub fn on_stopped(&mut self, zone: ZoneId, fence: Fence) {
+        self.held.remove(&self.last(zone, fence));
+    }
+
+    /// Whether a client believes to hold a grant.
+    pub fn believes(&self, now: Nanos, zone: ZoneId, fence: Fence) -> bool {
+        let belief = self.held.get(&(zone, fence));
+        belief.is_some_and(|belief| belief.until > now)
+    }
+
+    /// A grant was made in the log. Checks that no other client still believes to hold one of its
+    /// locks.
+    pub fn on_granted(&self, now: Nanos, grant: &Grant, errors: &mut Violations) {
+        for ((zone, fence), other) in &self.held {
+            let same = *fence == grant.fence || *zone != grant.zone;
+            let stands = !same && other.until > now && meets(&other.parts, &grant.parts);
+            errors.check(
+                !stands,
+                "no grant while another client relies on the lock",
+                || {
+                    format!(
+                        "{:?} granted under {}, client {} believes in {fence} for {} ms more",
+                        grant.parts,
+                        grant.fence,
+                        other.client,
+                        (other.until - now) / 1_000_000
+                    )
+                },
+            );
+        }
+    }
+}

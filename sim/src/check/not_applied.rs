@@ -1,0 +1,141 @@
+//! Checks promises that nothing was changed. After such an answer the server does not carry out the
+//! request in the same start, unless the client sends it again.
+
+use super::Violations;
+use bytes::Bytes;
+use std::collections::{BTreeMap, BTreeSet};
+use tenure_core::base::ids::{Boot, NodeId, RequestId, SessionId, Slot, Tag};
+use tenure_core::node::input::{Ask, Request};
+use tenure_core::node::output::Failure;
+use tenure_core::protocol::command::{Client, Command, CommandId, Operation};
+
+/// What connects a command of the log with a request.
+#[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub(super) enum Name {
+    Key(RequestId),
+    Session(SessionId, u64),
+    /// The holder's name, for a claim without a request key or session. Simulated clients use a new
+    /// one for each claim.
+    Holder(Bytes),
+}
+
+impl Name {
+    pub(super) fn of_request(request: &Request) -> Option<Self> {
+        let holder = match &request.ask {
+            Ask::Acquire(acquire) => Some(&acquire.holder),
+            _ => None,
+        };
+        Self::new(request.client, holder)
+    }
+
+    pub(super) fn of_command(command: &Command) -> Option<Self> {
+        let holder = match &command.operation {
+            Operation::Acquire(acquire) => Some(&acquire.holder),
+            _ => None,
+        };
+        Self::new(command.client, holder)
+    }
+
+    fn new(client: Client, holder: Option<&Bytes>) -> Option<Self> {
+        match client {
+            Client::Key(id) => Some(Self::Key(id)),
+            Client::Session { id, seq, .. } => Some(Self::Session(id, seq.get())),
+            Client::None => holder.cloned().map(Self::Holder),
+        }
+    }
+}
+
+/// A server in one of its starts, and a request that it received.
+pub(super) type Place = (NodeId, Boot, Name);
+
+/// The requests of clients, and the promises that servers made about them.
+#[derive(Debug, Default)]
+pub struct Callers {
+    /// Whether no link duplicates messages. Of two copies a leader may refuse one and execute the
+    /// other.
+    pub is_judged: bool,
+    /// For each request the number of copies that a server received and has not refused.
+    taken: BTreeMap<Place, u32>,
+    asked: BTreeMap<Tag, Place>,
+    done: BTreeSet<Place>,
+    /// Claims without a key whose clients disconnected before the answer, with the last chosen slot
+    /// at that time.
+    gone: BTreeMap<Bytes, Slot>,
+}
+
+impl Callers {
+    /// A server received a request.
+    pub fn on_asked(&mut self, (node, boot): (NodeId, Boot), tag: Tag, request: &Request) {
+        if let Some(name) = Name::of_request(request) {
+            let place = (node, boot, name);
+            *self.taken.entry(place.clone()).or_default() += 1;
+            self.asked.insert(tag, place);
+        }
+    }
+
+    /// A server learned that a client disconnected, when `last` was the last chosen slot.
+    pub fn on_gone(&mut self, tag: Tag, last: Slot) {
+        if let Some((_, _, Name::Holder(holder))) = self.asked.remove(&tag) {
+            self.gone.insert(holder, last);
+        }
+    }
+
+    /// A client got its final answer.
+    pub fn on_answered(&mut self, tag: Tag) {
+        self.asked.remove(&tag);
+    }
+
+    /// The last chosen slot when the client of this claim disconnected, if it did.
+    pub fn gone_at(&self, holder: &Bytes) -> Option<Slot> {
+        self.gone.get(holder).copied()
+    }
+
+    /// A server failed a request. If the failure promises that nothing was changed, checks that the
+    /// request did not take effect.
+    pub fn on_failed(&mut self, tag: Tag, failure: &Failure, errors: &mut Violations) {
+        let is_promise = match failure {
+            Failure::Busy
+            | Failure::TooFast
+            | Failure::UserTooFast(_)
+            | Failure::DiskFull
+            | Failure::NotReady(_)
+            | Failure::NoQuorum
+            | Failure::Late { .. }
+            | Failure::Stalled
+            | Failure::BadProof
+            | Failure::Unauthenticated(_)
+            | Failure::Forbidden(_)
+            | Failure::NoSuchZone
+            | Failure::Invalid(_) => true,
+            Failure::Unknown | Failure::CutOff => false,
+        };
+        // The claim of a user that lost its right was in the queue already, and leaves it.
+        let is_barred = matches!(failure, Failure::Unauthenticated(_) | Failure::Forbidden(_));
+        let is_new = |place: &Place| !(is_barred && self.done.contains(place));
+        let asked = self.asked.remove(&tag).filter(|_| is_promise);
+        let Some(place) = asked.filter(is_new) else {
+            return;
+        };
+        let taken = self.taken.entry(place.clone()).or_default();
+        *taken = taken.saturating_sub(1);
+        let is_done = self.is_judged && *taken == 0 && self.done.contains(&place);
+        errors.check(!is_done, "what was refused is not carried out", || {
+            format!("{place:?} was carried out, and then answered {failure:?}")
+        });
+    }
+
+    /// A command took effect for the first time. Checks that the client was not told that nothing
+    /// was changed.
+    pub fn on_done(&mut self, command: &Command, errors: &mut Violations) {
+        let CommandId { node, boot, .. } = command.command_id;
+        let Some(name) = Name::of_command(command) else {
+            return;
+        };
+        let place = (node, boot, name);
+        let is_refused = self.is_judged && self.taken.get(&place) == Some(&0);
+        errors.check(!is_refused, "what was refused is not carried out", || {
+            format!("{command:?}, of which its server had said that nothing was changed")
+        });
+        self.done.insert(place);
+    }
+}

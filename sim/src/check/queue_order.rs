@@ -1,0 +1,223 @@
+//! Waiters are served in the order in which they came, by the log. A level of priority counts as
+//! having come a minute earlier.
+
+use super::Violations;
+use super::locks::compatible;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+use tenure_core::base::ids::{TicketId, ZoneId};
+use tenure_core::base::time::ClusterTime;
+use tenure_core::protocol::command::{Acquire, Mode};
+use tenure_core::protocol::key::Key;
+use tenure_core::protocol::lock_set::{Part, Parts};
+
+/// The position of a waiter. Conversions, whose first field is false, go before all other claims.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+struct QueueKey(bool, Duration, TicketId);
+
+impl QueueKey {
+    fn of(acquire: &Acquire, came: ClusterTime, ticket: TicketId) -> Self {
+        let levels_below = u32::from(9 - acquire.priority);
+        let minutes = Duration::from_secs(60) * levels_below;
+        Self(true, came.since(ClusterTime::ZERO) + minutes, ticket)
+    }
+
+    fn of_conversion(came: ClusterTime, ticket: TicketId) -> Self {
+        Self(false, came.since(ClusterTime::ZERO), ticket)
+    }
+}
+
+/// The wait queues by key, in the order of their positions.
+#[derive(Debug, Default)]
+pub struct Order {
+    lines: BTreeMap<(ZoneId, Key), BTreeMap<QueueKey, Mode>>,
+    of_ticket: BTreeMap<TicketId, (ZoneId, QueueKey, Parts)>,
+    /// Claims for any of several locks. The log does not tell which queues they leave, so they are
+    /// in none here.
+    any: BTreeSet<TicketId>,
+    /// Waiters that were disconnected for a while. They are in no queue here, because the log does
+    /// not tell when they came back.
+    away: BTreeSet<TicketId>,
+    /// Waiters that were offered their locks, or got them from a holder.
+    served: BTreeSet<TicketId>,
+    last: TicketId,
+}
+
+impl Order {
+    /// The number of queue entries in use.
+    pub fn waiting(&self) -> usize {
+        let parts = self.of_ticket.values().map(|(_, _, parts)| parts);
+        parts.map(Parts::count).sum()
+    }
+
+    /// The number of keys that a waiting ticket asks for.
+    pub fn keys_of(&self, ticket: TicketId) -> usize {
+        let known = self.of_ticket.get(&ticket);
+        known.map_or(0, |(_, _, parts)| parts.count())
+    }
+
+    /// A ticket was issued. Returns whether it goes before an earlier waiter.
+    pub fn on_queued(
+        &mut self,
+        zone: ZoneId,
+        ticket: TicketId,
+        (acquire, came): (&Acquire, ClusterTime),
+        errors: &mut Violations,
+    ) -> bool {
+        let turn = QueueKey::of(acquire, came, ticket);
+        let passes = self.enqueue((zone, &acquire.parts), turn, acquire.any.is_some(), errors);
+        if acquire.parts.indirect().is_some() {
+            // The log does not tell in which queue it waits. It must still pass no other claim.
+            self.leave_queues(ticket);
+        }
+        passes
+    }
+
+    /// A ticket was issued for a conversion to a stronger mode.
+    pub fn on_conversion_queued(
+        &mut self,
+        ticket: TicketId,
+        (zone, parts, came): (ZoneId, &Parts, ClusterTime),
+        errors: &mut Violations,
+    ) {
+        let turn = QueueKey::of_conversion(came, ticket);
+        self.enqueue((zone, parts), turn, false, errors);
+    }
+
+    fn enqueue(
+        &mut self,
+        (zone, parts): (ZoneId, &Parts),
+        turn: QueueKey,
+        is_any: bool,
+        errors: &mut Violations,
+    ) -> bool {
+        let ticket = turn.2;
+        if self.of_ticket.contains_key(&ticket) {
+            return false; // a repeated answer with the same ticket
+        }
+        errors.check(self.last < ticket, "tickets rise", || {
+            format!("{ticket} after {}", self.last)
+        });
+        self.last = ticket;
+        let mut passes = false;
+        if is_any {
+            self.any.insert(ticket);
+        }
+        for part in parts.iter().filter(|_| !is_any) {
+            let line = self.lines.entry((zone, part.key.clone())).or_default();
+            passes |= line.last_key_value().is_some_and(|(last, _)| turn < *last);
+            line.insert(turn, part.mode);
+        }
+        self.of_ticket.insert(ticket, (zone, turn, parts.clone()));
+        passes
+    }
+
+    /// A holder transferred its lock to this ticket, past all other waiters.
+    pub fn on_handed(&mut self, ticket: TicketId) {
+        self.served.insert(ticket);
+    }
+
+    /// Whether a ticket was offered its locks, or got them from a holder.
+    pub fn is_served(&self, ticket: TicketId) -> bool {
+        self.served.contains(&ticket)
+    }
+
+    /// The client of a ticket is disconnected. Others go before it, and it may go before them when
+    /// it is back.
+    pub fn on_passed_over(&mut self, ticket: TicketId) {
+        self.served.remove(&ticket);
+        self.any.remove(&ticket);
+        self.away.insert(ticket);
+        self.leave_queues(ticket);
+    }
+
+    /// A ticket was granted or offered its locks.
+    pub fn on_served(&mut self, ticket: TicketId, errors: &mut Violations) {
+        let Some((zone, turn, parts)) = self.of_ticket.get(&ticket) else {
+            return;
+        };
+        if !self.served.insert(ticket) || self.away.contains(&ticket) {
+            return;
+        }
+        let passed = |part: &Part| self.passed(*zone, &part.key, (*turn, part.mode));
+        if self.any.contains(&ticket) {
+            let passed = parts.iter().all(|part| passed(part).is_some());
+            errors.check(!passed, "first come, first served", || {
+                format!("ticket {ticket} passed others on each of {parts:?}")
+            });
+            return;
+        }
+        for part in parts.iter() {
+            let passed = passed(part);
+            errors.check(passed.is_none(), "first come, first served", || {
+                format!("ticket {ticket} passed {passed:?} on {:?}", part.key)
+            });
+        }
+    }
+
+    /// The first earlier waiter that a claim with this position and mode would delay. Earlier
+    /// waiters with compatible modes do not count: the same release serves both.
+    fn passed(&self, zone: ZoneId, key: &Key, (turn, mode): (QueueKey, Mode)) -> Option<QueueKey> {
+        let line = self.lines.get(&(zone, key.clone()))?;
+        let mut before = line.range(..turn);
+        let passed = before.find(|(_, other)| !compatible(mode, **other))?;
+        Some(*passed.0)
+    }
+
+    /// A claim was granted at once. Checks that it delays no earlier waiter. (A waiter that did not
+    /// confirm its offer yet is still in the queue.)
+    pub fn on_granted_at_once(
+        &self,
+        zone: ZoneId,
+        (acquire, came): (&Acquire, ClusterTime),
+        errors: &mut Violations,
+    ) {
+        let newest = TicketId::new(u64::MAX);
+        let turn = QueueKey::of(acquire, came, newest);
+        self.overtakes_no_claim((zone, &acquire.parts), turn, errors);
+    }
+
+    /// A holder got a stronger mode at once. Checks that it delays no earlier conversion.
+    pub fn on_converted_at_once(
+        &self,
+        (zone, parts, came): (ZoneId, &Parts, ClusterTime),
+        errors: &mut Violations,
+    ) {
+        let turn = QueueKey::of_conversion(came, TicketId::new(u64::MAX));
+        self.overtakes_no_claim((zone, parts), turn, errors);
+    }
+
+    fn overtakes_no_claim(
+        &self,
+        (zone, parts): (ZoneId, &Parts),
+        turn: QueueKey,
+        errors: &mut Violations,
+    ) {
+        for part in parts.iter() {
+            let passed = self.passed(zone, &part.key, (turn, part.mode));
+            errors.check(passed.is_none(), "first come, first served", || {
+                format!("{:?} was granted at once past {passed:?}", part.key)
+            });
+        }
+    }
+
+    /// A ticket ended.
+    pub fn on_ended(&mut self, ticket: TicketId) {
+        self.served.remove(&ticket);
+        self.any.remove(&ticket);
+        self.away.remove(&ticket);
+        self.leave_queues(ticket);
+        self.of_ticket.remove(&ticket);
+    }
+
+    fn leave_queues(&mut self, ticket: TicketId) {
+        let Some((zone, turn, parts)) = self.of_ticket.get(&ticket) else {
+            return;
+        };
+        for part in parts.iter() {
+            if let Some(line) = self.lines.get_mut(&(*zone, part.key.clone())) {
+                line.remove(turn);
+            }
+        }
+    }
+}

@@ -1,0 +1,91 @@
+//! A request takes effect within `REQUEST_PATIENCE` of agreed time, or never. The time counts from
+//! its sending if its client dated it, and otherwise from its arrival at a server.
+
+use super::Violations;
+use super::not_applied::{Name, Place};
+use crate::Nanos;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+use tenure_core::base::ids::{Boot, NodeId};
+use tenure_core::base::limits::REQUEST_PATIENCE;
+use tenure_core::base::time::ClusterTime;
+use tenure_core::node::input::{Ask, Request};
+use tenure_core::protocol::command::{Command, CommandId};
+
+/// A server may have heard a time from a leader whose successor goes on from an earlier one.
+const SLACK: Duration = Duration::from_secs(1);
+
+/// Whether the time of a request counts from its sending.
+pub fn counts_from_sending(request: &Request) -> bool {
+    let is_harmless = matches!(
+        request.ask,
+        Ask::Renew { .. } | Ask::KeepAlive { .. } | Ask::CloseSession { .. }
+    );
+    request.timing.sent_after.is_some() && !is_harmless
+}
+
+/// The moments from which the time of requests counts, and what agreed time was then.
+#[derive(Debug, Default)]
+pub struct Deadlines {
+    /// For each request at each server, the true time from which its latest copy counts.
+    begins: BTreeMap<Place, Nanos>,
+    /// The true time at which each stamp was first proposed, until a later one is chosen.
+    proposed: BTreeMap<ClusterTime, Nanos>,
+    /// The stamps of the chosen entries, with the true time by which each was proposed.
+    chosen: Vec<(Nanos, ClusterTime)>,
+    done: BTreeSet<Name>,
+}
+
+impl Deadlines {
+    /// A server received a request.
+    pub fn on_asked(
+        &mut self,
+        (node, boot): (NodeId, Boot),
+        request: &Request,
+        (sent, arrived): (Nanos, Nanos),
+    ) {
+        let is_dated = counts_from_sending(request);
+        let begin = if is_dated { sent } else { arrived };
+        if let Some(name) = Name::of_request(request) {
+            let latest = self.begins.entry((node, boot, name)).or_default();
+            *latest = begin.max(*latest);
+        }
+    }
+
+    /// A leader proposes an entry at the true time `now`.
+    pub fn on_proposed(&mut self, stamp: ClusterTime, now: Nanos) {
+        self.proposed.entry(stamp).or_insert(now);
+    }
+
+    /// An entry was chosen, and agreed time is `stamp`.
+    pub fn on_entry(&mut self, stamp: ClusterTime) {
+        self.proposed = self.proposed.split_off(&stamp);
+        if let Some(at) = self.proposed.get(&stamp) {
+            let last = self.chosen.last().map_or(0, |(at, _)| *at);
+            self.chosen.push((last.max(*at), stamp));
+        }
+    }
+
+    /// A command took effect at `stamp`, or its answer was repeated.
+    pub fn on_done(&mut self, command: &Command, stamp: ClusterTime, errors: &mut Violations) {
+        let Some(name) = Name::of_command(command) else {
+            return;
+        };
+        let CommandId { node, boot, .. } = command.command_id;
+        let begin = self.begins.get(&(node, boot, name.clone()));
+        // A server with a wrong clock cannot tell for how long it has had a request.
+        let is_judged = self.done.insert(name) && errors.clock_slack == 0;
+        let Some(begin) = begin.filter(|_| is_judged) else {
+            return;
+        };
+        // When the request began, agreed time was at most that of the next entry.
+        let next = self.chosen.partition_point(|(at, _)| at < begin);
+        let began = self.chosen.get(next).map_or(stamp, |(_, stamp)| *stamp);
+        let age = stamp.since(began);
+        errors.check(
+            age <= REQUEST_PATIENCE + SLACK,
+            "a request that was held back has no late effect",
+            || format!("{command:?} took effect after {age:?}"),
+        );
+    }
+}

@@ -1,0 +1,298 @@
+//! Runs seeds and reports the results: a command to repeat each failure, and one line of JSON.
+
+use crate::Nanos;
+use crate::run::coverage::{Kind, Mark, Marks};
+use crate::run::trace::{Print, Trace};
+use crate::scenario::{Plan, Scenario};
+use crate::world::{Outcome, World};
+use rustix::time::{ClockId, clock_gettime};
+use std::cell::RefCell;
+use std::fmt::Write as _;
+use std::panic::{AssertUnwindSafe, catch_unwind, set_hook};
+use std::process::Command;
+use std::time::Duration;
+use tenure_core::base::hash::hash64_after;
+
+/// Marks per line of the report.
+const MARKS_A_LINE: usize = 3;
+
+/// One seed in so many runs twice, to check that the result is the same.
+const REPEAT_EVERY: u64 = 100;
+
+/// The violation if two runs of one seed differ.
+fn differs(one: &Ran, other: &Ran) -> Option<Broken> {
+    let (one, other) = (one.trace_hash, other.trace_hash);
+    (one != other).then(|| Broken {
+        law: "a seed runs the same way twice".to_owned(),
+        text: format!("a seed runs the same way twice: {one:016x} and {other:016x}"),
+        at: None,
+    })
+}
+
+/// A seed that violated a property.
+#[derive(Clone, Debug)]
+pub struct Failure {
+    /// The seed, which repeats the run.
+    pub seed: u64,
+    /// The scenario of the seed.
+    pub scenario: Scenario,
+    /// The fixed name of the property.
+    pub law: String,
+    /// A description of what happened.
+    pub text: String,
+}
+
+impl Failure {
+    /// The command that repeats the run.
+    pub fn command(&self, commit: &str) -> String {
+        let (seed, scenario) = (self.seed, self.scenario.name());
+        format!("cargo sim {seed:#x} --scenario {scenario} --trace   # at commit {commit}")
+    }
+}
+
+/// The results of many runs together.
+#[derive(Debug, Default)]
+pub struct Totals {
+    /// The number of seeds.
+    pub seeds: u64,
+    /// The number of requests with a final answer.
+    pub acked: u64,
+    /// The simulated time of all runs, in nanoseconds.
+    pub sim: u128,
+    /// The number of leaders that began.
+    pub elections: u64,
+    /// The number of events.
+    pub events: u64,
+    /// How often each mark was hit.
+    pub marks: Marks,
+    /// A hash of the hashes of all runs.
+    pub trace_hash: u64,
+    /// The seeds that violated a property.
+    pub failures: Vec<Failure>,
+}
+
+thread_local! {
+    static PANIC: RefCell<Option<String>> = const { RefCell::new(None) };
+}
+
+/// Keeps the message of a panic instead of printing it, because it is the result of a run.
+pub fn keep_panics() {
+    set_hook(Box::new(|info| {
+        let place = info
+            .location()
+            .map_or_else(String::new, |at| format!(" at {at}"));
+        let text = info.payload_as_str().unwrap_or("a panic without words");
+        PANIC.with_borrow_mut(|panic| *panic = Some(format!("{text}{place}")));
+    }));
+}
+
+/// Takes the message of the last panic on this thread.
+pub fn take_panic() -> Option<String> {
+    PANIC.with_borrow_mut(Option::take)
+}
+
+/// A violated property.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Broken {
+    /// The fixed name of the property.
+    pub law: String,
+    /// A description of what happened.
+    pub text: String,
+    /// The true time of the violation; none after a panic.
+    pub at: Option<Nanos>,
+}
+
+/// The property that every panic violates.
+const ASSERTION: &str = "assertion";
+
+impl Broken {
+    /// Whether both are probably the same bug: the property is the same, and for panics also the
+    /// place in the source.
+    pub fn is_like(&self, other: &Self) -> bool {
+        let place = |broken: &Self| broken.text.rsplit(" at ").next().map(str::to_owned);
+        self.law == other.law && (self.law != ASSERTION || place(self) == place(other))
+    }
+}
+
+/// The result of one run.
+#[derive(Debug)]
+pub struct Ran {
+    /// What the run counted; none after a panic.
+    pub outcome: Option<Outcome>,
+    /// The first violated property.
+    pub broken: Option<Broken>,
+    /// A hash of everything that happened.
+    pub trace_hash: u64,
+}
+
+/// Runs one plan. A panic counts as a violation.
+pub fn run_plan(plan: Plan, seed: u64, print: Print) -> Ran {
+    let run = || World::new(plan, seed, Trace::new(print)).run();
+    match catch_unwind(AssertUnwindSafe(run)) {
+        Ok(outcome) => {
+            let broken = outcome.violation.as_ref().map(|found| Broken {
+                law: found.law.to_owned(),
+                text: found.to_string(),
+                at: Some(found.at),
+            });
+            Ran {
+                broken,
+                trace_hash: outcome.trace_hash,
+                outcome: Some(outcome),
+            }
+        }
+        Err(_) => {
+            let text = take_panic().unwrap_or_default();
+            Ran {
+                outcome: None,
+                trace_hash: hash64_after(seed, text.as_bytes()),
+                broken: Some(Broken {
+                    law: ASSERTION.to_owned(),
+                    text,
+                    at: None,
+                }),
+            }
+        }
+    }
+}
+
+impl Totals {
+    /// Runs one seed and adds its result. Returns the failure, if there was one.
+    pub fn run(&mut self, scenario: Scenario, seed: u64, print: Print) -> Option<&Failure> {
+        let mut ran = run_plan(Plan::draw(scenario, seed), seed, print);
+        if seed.is_multiple_of(REPEAT_EVERY) && ran.broken.is_none() {
+            let again = run_plan(Plan::draw(scenario, seed), seed, Print::No);
+            ran.broken = differs(&ran, &again);
+        }
+        let Broken { law, text, .. } = self.add(ran)?;
+        self.failures.push(Failure {
+            seed,
+            scenario,
+            law,
+            text,
+        });
+        self.failures.last()
+    }
+
+    /// Adds the result of one run, and returns its violation.
+    pub fn add(&mut self, ran: Ran) -> Option<Broken> {
+        self.seeds += 1;
+        if let Some(outcome) = ran.outcome {
+            self.acked += outcome.acked;
+            self.sim += u128::from(outcome.sim);
+            self.elections += outcome.elections;
+            self.events += outcome.events;
+            self.marks.add(&outcome.marks);
+        }
+        self.hash(ran.trace_hash);
+        ran.broken
+    }
+
+    fn hash(&mut self, of_run: u64) {
+        self.trace_hash = hash64_after(self.trace_hash, &of_run.to_le_bytes());
+    }
+
+    /// The marks that were never hit.
+    pub fn never(&self) -> Vec<&'static str> {
+        self.marks.never().map(Mark::name).collect()
+    }
+
+    /// How often each mark was hit, a few on a line.
+    pub fn marks_report(&self) -> String {
+        let mut report = String::new();
+        for kind in [Kind::Fault, Kind::Case] {
+            push(&mut report, format_args!("{}\n", kind.title()));
+            let hit = |mark: &&Mark| mark.kind() == kind && self.marks.count(**mark) > 0;
+            let hit: Vec<&Mark> = Mark::ALL.iter().filter(hit).collect();
+            for line in hit.chunks(MARKS_A_LINE) {
+                for mark in line {
+                    let (count, name) = (self.marks.count(**mark), mark.name());
+                    push(&mut report, format_args!("{count:>9}  {name:<36}"));
+                }
+                report.truncate(report.trim_end().len());
+                report.push('\n');
+            }
+        }
+        let never = self.never();
+        let never = if never.is_empty() {
+            "none".to_owned()
+        } else {
+            never.join(" ")
+        };
+        push(&mut report, format_args!("never hit: {never}"));
+        report
+    }
+
+    fn json_of(&self, kind: Kind) -> String {
+        let marks = Mark::ALL.iter().filter(|mark| mark.kind() == kind);
+        let field = |mark: &Mark| format!("\"{}\":{}", mark.name(), self.marks.count(*mark));
+        marks.map(field).collect::<Vec<_>>().join(",")
+    }
+
+    /// All results as JSON, on one line.
+    pub fn json(&self, cpu: Duration) -> String {
+        let never: Vec<String> = self.never().iter().map(|n| format!("\"{n}\"")).collect();
+        let mut json = format!(
+            "{{\"seeds\":{},\"ops_acked\":{},\"cpu_s\":{:.3},\"sim_s\":{:.3},\"events\":{},\"faults\":{{{}}},\"cases\":{{{}}},\"never\":[{}],\"elections\":{},\"trace_hash\":\"{:016x}\",\"failures\":[",
+            self.seeds,
+            self.acked,
+            cpu.as_secs_f64(),
+            self.sim as f64 / 1e9,
+            self.events,
+            self.json_of(Kind::Fault),
+            self.json_of(Kind::Case),
+            never.join(","),
+            self.elections,
+            self.trace_hash,
+        );
+        for (index, failure) in self.failures.iter().enumerate() {
+            let comma = if index == 0 { "" } else { "," };
+            let (seed, scenario) = (failure.seed, failure.scenario.name());
+            push(
+                &mut json,
+                format_args!(
+                    "{comma}{{\"seed\":\"{seed:#x}\",\"scenario\":\"{scenario}\",\"law\":\"{}\"}}",
+                    escaped(&failure.law)
+                ),
+            );
+        }
+        json.push_str("]}");
+        json
+    }
+}
+
+fn push(text: &mut String, arguments: std::fmt::Arguments<'_>) {
+    let written = text.write_fmt(arguments);
+    assert!(written.is_ok(), "a string takes all text");
+}
+
+fn escaped(text: &str) -> String {
+    text.chars()
+        .map(|c| {
+            if c == '"' || c == '\\' || c.is_control() {
+                ' '
+            } else {
+                c
+            }
+        })
+        .collect()
+}
+
+/// The commit of the running source.
+pub fn commit() -> String {
+    let output = Command::new("git")
+        .args(["rev-parse", "--short=12", "HEAD"])
+        .output();
+    let text = output
+        .ok()
+        .and_then(|output| String::from_utf8(output.stdout).ok());
+    text.map_or_else(|| "unknown".to_owned(), |text| text.trim().to_owned())
+}
+
+/// The CPU time of this process so far.
+pub fn cpu_time() -> Duration {
+    let spent = clock_gettime(ClockId::ProcessCPUTime);
+    let seconds = u64::try_from(spent.tv_sec).unwrap_or(0);
+    let nanos = u32::try_from(spent.tv_nsec).unwrap_or(0);
+    Duration::new(seconds, nanos)
+}

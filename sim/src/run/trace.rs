@@ -1,0 +1,69 @@
+//! Prints what happens in a run, and computes a hash of it.
+
+use crate::Nanos;
+use crate::run::transcript::{line, words};
+use crate::server::Server;
+use tenure_core::base::hash::hash64_after;
+use tenure_core::node::output::Output;
+
+/// What a run prints.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub enum Print {
+    /// Nothing. Only the hash is computed.
+    #[default]
+    No,
+    /// Every output of each server, in `Debug` format.
+    All,
+    /// The main events, in the stable format of transcripts.
+    Words,
+}
+
+/// The trace of a run: its printed events, and a hash.
+#[derive(Debug, Default)]
+pub struct Trace {
+    print: Print,
+    hash: u64,
+}
+
+impl Trace {
+    /// A trace that is printed, or only hashed.
+    pub const fn new(print: Print) -> Self {
+        Self { print, hash: 0 }
+    }
+
+    /// What the run prints.
+    pub const fn print(&self) -> Print {
+        self.print
+    }
+
+    /// Adds numbers that identify an event to the hash.
+    pub fn add(&mut self, numbers: &[u64]) {
+        for number in numbers {
+            self.hash = hash64_after(self.hash, &number.to_le_bytes());
+        }
+    }
+
+    /// Prints an event at a server.
+    pub fn event(&self, now: Nanos, server: &Server, event: &str) {
+        if self.print != Print::No {
+            println!("{}", line(now, server, event));
+        }
+    }
+
+    /// Prints an output of a server.
+    pub fn output(&self, now: Nanos, server: &Server, output: &Output) {
+        let text = match self.print {
+            Print::No => None,
+            Print::All => Some(format!("{output:?}")),
+            Print::Words => words(output),
+        };
+        if let Some(text) = text {
+            println!("{}", line(now, server, &text));
+        }
+    }
+
+    /// The hash of everything so far.
+    pub const fn hash(&self) -> u64 {
+        self.hash
+    }
+}

@@ -1,0 +1,134 @@
+//! Requests in scripts: clients ask for the lock of the page, and an operator asks for other
+//! members.
+
+use super::Stage;
+use crate::server::{member, node_id};
+use crate::workload::operator;
+use bytes::Bytes;
+use tenure_core::base::hash::hash64;
+use tenure_core::base::ids::{RequestId, Tag, TraceId, ZoneId};
+use tenure_core::config::{Change, Principal};
+use tenure_core::node::input::{Ask, Input, Query, Request, Timing};
+use tenure_core::protocol::command::{Acquire, Client, Life as Term, Mode};
+use tenure_core::protocol::key::Key;
+use tenure_core::protocol::lock_set::Parts;
+
+impl Stage {
+    /// The connection of the client with this name, which stays the same.
+    fn client(&mut self, name: &str) -> u64 {
+        let known = self.clients.iter().position(|other| other == name);
+        let place = known.unwrap_or_else(|| {
+            self.clients.push(name.to_owned());
+            self.clients.len() - 1
+        });
+        place as u64
+    }
+
+    /// The request key of a client's claim of the lock, which stays the same.
+    fn request_id(&self, conn: u64) -> RequestId {
+        let lock = u128::from(hash64(self.lock.as_bytes()));
+        RequestId::new((lock << 64) | (u128::from(conn) + 1))
+    }
+
+    /// A client asks a server for the lock.
+    pub fn acquire(&mut self, client: &str, number: usize, ttl_ms: u64, wait_ms: u64) {
+        let conn = self.client(client);
+        let request = Request {
+            zone: ZoneId::new(0),
+            principal: Principal::Local,
+            on_behalf_of: None,
+            client: Client::Key(self.request_id(conn)),
+            trace: TraceId::default(),
+            from: None,
+            claimant: None,
+            timing: Timing::default(),
+            ask: Ask::Acquire(Acquire {
+                wait_ms,
+                holder: Bytes::copy_from_slice(client.as_bytes()),
+                ..Acquire::of(
+                    Parts::one(self.key(), Mode::Exclusive),
+                    Term::Lease { ttl_ms },
+                )
+            }),
+        };
+        self.note(number - 1, &format!("{client} asks for the lock"));
+        let tag = Tag { conn, request: 1 };
+        self.hand(number - 1, Input::request(tag, request));
+        self.settle();
+    }
+
+    /// A client reads the lock at a server.
+    pub fn read(&mut self, client: &str, number: usize) {
+        self.note(number - 1, &format!("{client} asks who holds the lock"));
+        self.send_query(client, number, Query::Inspect { key: self.key() });
+        self.settle();
+    }
+
+    /// Puts a client's query into the inbox of a server.
+    pub(super) fn send_query(&mut self, client: &str, number: usize, query: Query) {
+        let conn = self.client(client);
+        let request = Request {
+            zone: ZoneId::new(0),
+            principal: Principal::Local,
+            on_behalf_of: None,
+            client: Client::None,
+            trace: TraceId::default(),
+            from: None,
+            claimant: None,
+            timing: Timing::default(),
+            ask: Ask::Read(query),
+        };
+        let tag = Tag { conn, request: 2 };
+        self.hand(number - 1, Input::request(tag, request));
+    }
+
+    fn key(&self) -> Key {
+        Key::from_path(&self.lock).unwrap_or_else(|error| panic!("a key: {error}"))
+    }
+
+    /// A client with a grant writes to the storage behind the lock, with its fence.
+    pub fn write(&mut self, client: &str) {
+        let Some(fence) = self.fences.get(client).copied() else {
+            panic!("{client} was granted nothing");
+        };
+        let word = if fence < self.store {
+            "refuses"
+        } else {
+            "takes"
+        };
+        self.store = self.store.max(fence);
+        let sentence =
+            format!("#           the store {word} a write of {client} under fence {fence}\n");
+        self.text.push_str(&sentence);
+    }
+
+    /// An operator asks a server to add `newcomer` as a voter, and starts the newcomer.
+    pub fn let_in(&mut self, newcomer: usize, number: usize) {
+        let change = Change::Add(member(newcomer - 1, false));
+        self.configure(number, change, &format!("let {newcomer} vote"));
+        self.checkers.advance(&mut self.marks);
+        self.servers[newcomer - 1].joined = Some(self.checkers.history.shared().clone());
+        self.power_on(newcomer);
+    }
+
+    /// An operator asks a server to drain `member`.
+    pub fn drain(&mut self, member: usize, number: usize) {
+        let node = node_id(member - 1);
+        let change = Change::Drain { node, drains: true };
+        self.configure(number, change, &format!("drain {member}"));
+    }
+
+    /// An operator asks a server to remove `member` from the cluster.
+    pub fn remove(&mut self, member: usize, number: usize) {
+        let node = node_id(member - 1);
+        self.configure(number, Change::Remove { node }, &format!("remove {member}"));
+    }
+
+    fn configure(&mut self, number: usize, change: Change, wish: &str) {
+        self.checkers.advance(&mut self.marks);
+        let asked = operator::asks(self.checkers.history.shared(), change, 1);
+        self.note(number - 1, &format!("the operator asks it to {wish}"));
+        self.hand(number - 1, asked);
+        self.settle();
+    }
+}

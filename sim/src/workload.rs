@@ -1,0 +1,566 @@
+//! Simulated clients. Each one behaves like a careful client program: it names its requests,
+//! retries at another server without an answer, and believes in a grant no longer than its own
+//! clock allows (rules 14, 15, 33). It also crashes, disconnects, and sometimes sends forged
+//! proofs.
+
+mod abandon;
+mod answers;
+mod convert;
+mod dry_run;
+mod force;
+mod limits_and_queues;
+mod metadata;
+mod operation;
+pub mod operator;
+mod reenter;
+mod renew;
+mod requests;
+mod timing;
+mod transfer;
+mod watch;
+
+use crate::Nanos;
+use crate::checkers::Checkers;
+use crate::hardware::clock::Clock;
+use crate::rand::Rand;
+use crate::run::coverage::{Mark, Marks};
+use operation::{Attempt, Op};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+use tenure_core::base::ids::{
+    ChangeId, Fence, RequestId, RequestSeq, SessionId, Slot, Tag, TicketId, Version, ZoneId,
+};
+use tenure_core::config::{KeyHash, Principal};
+use tenure_core::node::input::{Proof, Request, Token};
+use tenure_core::protocol::answer::{Grant, Taken};
+use tenure_core::protocol::command::{Client as Named, Life};
+use tenure_core::protocol::key::Key;
+use tenure_core::protocol::lock_set::Parts;
+use tenure_core::query::EventId;
+
+/// The zone that simulated clients use.
+pub const ZONE: ZoneId = ZoneId::new(0);
+
+/// The name of the `index`-th user, which is also the text of its API key.
+pub fn user(index: usize) -> String {
+    format!("user-{index}")
+}
+
+/// How clients behave. Probabilities are parts of a million.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+pub struct LoadKnobs {
+    /// The number of clients.
+    pub clients: usize,
+    /// The number of locks that the clients compete for.
+    pub keys: usize,
+    /// The mean time between two decisions of a client.
+    pub think: Nanos,
+    /// The mean time for which a lock is held.
+    pub hold: Nanos,
+    /// The mean time that a client waits for the answer to one attempt.
+    pub patience: Nanos,
+    /// The shortest and the longest time to live, in milliseconds.
+    pub ttl_ms: (u64, u64),
+    /// How often a claim waits in the queue.
+    pub wait_ppm: u64,
+    /// How often a claim is shared.
+    pub shared_ppm: u64,
+    /// How often a claim has one of the advanced modes. If this is not zero, one lock in four is
+    /// mostly shared by permits.
+    pub modes_ppm: u64,
+    /// How often a client with a re-entrant grant enters it again. If this is not zero, half of the
+    /// claims that live with a session are re-entrant.
+    pub reenter_ppm: u64,
+    /// How often a claim is for two or three locks.
+    pub many_ppm: u64,
+    /// How often a renewal has another time to live, shorter or longer.
+    #[serde(default)]
+    pub renew_ppm: u64,
+    /// How often a client lets a lock expire instead of releasing it.
+    pub forget_ppm: u64,
+    /// How often a client sends a request to two servers at once.
+    pub duplicate_ppm: u64,
+    /// How often a connection breaks while a request is in progress.
+    pub hang_up_ppm: u64,
+    /// How often a client decides to crash.
+    pub crash_ppm: u64,
+    /// How often a client crashes just after it sent a claim for a static lock.
+    #[serde(default)]
+    pub vanish_ppm: u64,
+    /// How often a client sends a forged proof.
+    pub forge_ppm: u64,
+    /// How often a client, as an operator, takes a lock from its holder or ends the holder's
+    /// session.
+    pub force_ppm: u64,
+    /// How often a client converts a lock that it holds to another mode.
+    #[serde(default)]
+    pub convert_ppm: u64,
+    /// How often a claim has a lock delay.
+    pub delay_ppm: u64,
+    /// How often a client reads.
+    pub read_ppm: u64,
+    /// How often a client decides to do something with limits or work queues.
+    #[serde(default)]
+    pub work_ppm: u64,
+}
+
+/// How a client names its requests.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Kind {
+    /// By its session and a sequence number.
+    Session,
+    /// By a key for each request.
+    Keyed,
+    /// Requests have no name.
+    Anonymous,
+}
+
+/// An action of a client that the simulated world carries out.
+#[derive(Debug)]
+pub enum Act {
+    /// Send a request to a server.
+    Ask {
+        /// The server.
+        server: usize,
+        /// The tag of the request, which its answer repeats.
+        tag: Tag,
+        /// The request.
+        request: Box<Request>,
+    },
+    /// Tell a server that the client no longer waits for a request.
+    HangUp {
+        /// The server.
+        server: usize,
+        /// The request.
+        tag: Tag,
+    },
+    /// Tell a server that a connection was closed.
+    Close {
+        /// The server.
+        server: usize,
+        /// The connection.
+        conn: u64,
+    },
+    /// Wake the client.
+    Wake {
+        /// When to wake it.
+        at: Nanos,
+        /// Why it wakes.
+        why: Why,
+    },
+    /// Write to the storage behind a lock.
+    Write {
+        /// The lock.
+        key: Key,
+        /// The fence of the write.
+        fence: Fence,
+    },
+}
+
+/// Why a client wakes.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Why {
+    /// To decide what to do next.
+    Decide,
+    /// It waited long enough for the answer to an attempt.
+    Retry {
+        /// The operation.
+        op: u64,
+        /// The number of attempts so far.
+        attempts: usize,
+    },
+    /// It stops waiting for an answer.
+    HangUp {
+        /// The request.
+        request: u64,
+    },
+    /// Its session needs a keep-alive.
+    KeepAlive,
+    /// A lease needs a renewal.
+    Renew {
+        /// The fence of the grant.
+        fence: Fence,
+    },
+    /// It no longer needs a lock.
+    LetGo {
+        /// The fence of the grant.
+        fence: Fence,
+    },
+    /// It writes to the storage behind a lock.
+    Write {
+        /// The fence of the grant.
+        fence: Fence,
+    },
+}
+
+#[derive(Debug)]
+struct Session {
+    id: SessionId,
+    secret: Option<Token>,
+    ttl_ms: u64,
+    /// When the client stops believing in the session, by its own clock.
+    until: u64,
+    closing: bool,
+    /// The grants that operators took or revoked, as far as the client knows.
+    taken: Vec<Taken>,
+}
+
+#[derive(Clone, Debug)]
+struct Held {
+    parts: Parts,
+    fence: Fence,
+    life: Life,
+    proof: Proof,
+    until: u64,
+    /// When the client last asked for another time to live, by its own clock. The answers to
+    /// earlier renewals no longer count.
+    ttl_asked: u64,
+    /// The highest number in an answer to a renewal.
+    renewal: u32,
+    releasing: bool,
+    forgotten: bool,
+    /// How often the client entered the grant; zero if it is not re-entrant.
+    entries: u32,
+}
+
+/// What a client can use while it acts.
+pub struct Scene<'a> {
+    /// True time. Only checkers may look at it.
+    pub now: Nanos,
+    /// The number of servers.
+    pub servers: usize,
+    /// Whether clients begin nothing new.
+    pub draining: bool,
+    /// The checkers.
+    pub checkers: &'a mut Checkers,
+    /// The marks that were hit.
+    pub marks: &'a mut Marks,
+    /// The actions that the client asks for.
+    pub acts: &'a mut Vec<Act>,
+}
+
+/// A simulated client.
+#[derive(Debug)]
+pub struct Client {
+    index: usize,
+    /// The identity that the client proves to servers.
+    principal: Principal,
+    life: u64,
+    /// When the client starts again after a crash.
+    dead_until: Nanos,
+    /// When the client asks for an item again, at the end of a run.
+    polls_at: Nanos,
+    kind: Kind,
+    knobs: Rc<LoadKnobs>,
+    keys: Rc<[Key]>,
+    clock: Clock,
+    rand: Rand,
+    /// Draws for its changes of the configuration.
+    operator: Rand,
+    /// Draws for the grants that it takes from others.
+    taker: Rand,
+    /// Draws for lock delays.
+    loser: Rand,
+    /// Draws for conversions.
+    converter: Rand,
+    config_seen: ChangeId,
+    home: usize,
+    /// The highest position of the log in the answers that it has had.
+    last_slot: Slot,
+    session: Option<Session>,
+    held: Vec<Held>,
+    ops: BTreeMap<u64, Op>,
+    attempts: BTreeMap<u64, Attempt>,
+    numbers: u64,
+    next_seq: u64,
+    /// How often it read a lock.
+    looks: u64,
+    /// The last event of the lock history that it knows.
+    heard: EventId,
+    open_seqs: BTreeSet<u64>,
+    seen: Vec<(Key, Fence, Option<SessionId>)>,
+    /// The versions of lock metadata that it saw.
+    cards: BTreeMap<Key, Version>,
+    /// Waiters of other clients that it saw.
+    waiting: Vec<(Key, TicketId)>,
+    /// Re-entrant grants that were reported to a checker.
+    told: BTreeSet<Fence>,
+    /// The number of requests with a final answer.
+    pub acked: u64,
+}
+
+/// The part of `ttl_ms` that a client may rely on, in nanoseconds, if its clock and the server's
+/// clock may both drift: ttl * (1 - 2 rho).
+fn belief_ns(ttl_ms: u64) -> u64 {
+    let rho = crate::hardware::clock::DRIFT_PPM_MAX.unsigned_abs();
+    ttl_ms * (1_000_000 - 2 * rho)
+}
+
+impl Client {
+    /// The `index`-th client of a simulated cluster.
+    pub fn new(
+        seed: u64,
+        index: usize,
+        servers: usize,
+        knobs: Rc<LoadKnobs>,
+        keys: Rc<[Key]>,
+    ) -> Self {
+        let mut rand = Rand::nth(seed, "load", index);
+        let kind = match rand.below(10) {
+            0..4 => Kind::Session,
+            4..8 => Kind::Keyed,
+            _ => Kind::Anonymous,
+        };
+        let mut clocks = Rand::nth(seed, "client clock", index);
+        let most = crate::hardware::clock::DRIFT_PPM_MAX;
+        let rate = clocks.range(0, 2 * most.unsigned_abs()) as i64 - most;
+        let clock = Clock::new(0, clocks.below(1 << 50), rate);
+        let home = rand.index(servers);
+        Self {
+            index,
+            principal: Principal::Local,
+            life: 0,
+            dead_until: 0,
+            polls_at: 0,
+            kind,
+            knobs,
+            keys,
+            clock,
+            rand,
+            operator: Rand::nth(seed, "operator", index),
+            taker: Rand::nth(seed, "taker", index),
+            loser: Rand::nth(seed, "loser", index),
+            converter: Rand::nth(seed, "converter", index),
+            config_seen: ChangeId::new(0),
+            home,
+            last_slot: Slot::new(0),
+            session: None,
+            held: Vec::new(),
+            ops: BTreeMap::new(),
+            attempts: BTreeMap::new(),
+            numbers: 0,
+            next_seq: 0,
+            open_seqs: BTreeSet::new(),
+            looks: 0,
+            heard: EventId::default(),
+            seen: Vec::new(),
+            cards: BTreeMap::new(),
+            waiting: Vec::new(),
+            told: BTreeSet::new(),
+            acked: 0,
+        }
+    }
+
+    /// The same client as one of `count` users. With zero users the client needs no rights.
+    pub fn of_users(mut self, count: usize) -> Self {
+        if let Some(which) = self.index.checked_rem(count) {
+            self.principal = Principal::Key(KeyHash::of(user(which)));
+        }
+        self
+    }
+
+    /// The number of its crashes. Events that were meant for an earlier life are ignored.
+    pub const fn life(&self) -> u64 {
+        self.life
+    }
+
+    /// The oldest request without a final answer, and when it was first sent.
+    pub fn oldest_pending(&self) -> Option<(String, Nanos)> {
+        let oldest = self.ops.values().min_by_key(|op| op.began)?;
+        Some((
+            format!("client {}: {:?}", self.index, oldest.doing),
+            oldest.began,
+        ))
+    }
+
+    /// Whether the client holds nothing and waits for nothing.
+    pub fn is_idle(&self) -> bool {
+        self.ops.is_empty() && self.held.iter().all(|held| held.forgotten)
+    }
+
+    /// Whether the client has asked to close its session.
+    fn is_closing(&self) -> bool {
+        self.session.as_ref().is_some_and(|session| session.closing)
+    }
+
+    fn local(&mut self, now: Nanos) -> u64 {
+        self.clock.read(now).as_nanos()
+    }
+
+    /// The true time at which the client's clock will show `local`.
+    fn when(&self, now: Nanos, local: u64) -> Nanos {
+        if local == u64::MAX {
+            return Nanos::MAX;
+        }
+        self.clock
+            .when(now, tenure_core::base::time::HostTime::from_nanos(local))
+    }
+
+    /// The true time until which the checkers expect the client's belief to hold.
+    fn believed(&self, scene: &Scene<'_>, until: u64) -> Nanos {
+        let until_true = self.when(scene.now, until);
+        match until_true {
+            Nanos::MAX => Nanos::MAX,
+            _ => until_true.saturating_sub(scene.checkers.errors.clock_slack),
+        }
+    }
+
+    fn number(&mut self) -> u64 {
+        self.numbers += 1;
+        self.numbers
+    }
+
+    fn request_id(&mut self) -> RequestId {
+        let number = u128::from(self.number());
+        let life = u128::from(self.life) << 64;
+        RequestId::new((self.index as u128 + 1) << 96 | life | number)
+    }
+
+    /// The name of a new request, by the kind of this client.
+    fn name(&mut self) -> Named {
+        match (self.kind, &self.session) {
+            (Kind::Session, Some(session)) => {
+                let id = session.id;
+                self.next_seq += 1;
+                self.open_seqs.insert(self.next_seq);
+                let first_open = self.open_seqs.first().copied().unwrap_or(1);
+                Named::Session {
+                    id,
+                    seq: RequestSeq::new(self.next_seq),
+                    done_through: RequestSeq::new(first_open - 1),
+                }
+            }
+            (Kind::Anonymous, _) => Named::None,
+            (Kind::Session | Kind::Keyed, _) => Named::Key(self.request_id()),
+        }
+    }
+
+    /// The client wakes.
+    pub fn wake(&mut self, why: Why, scene: &mut Scene<'_>) {
+        self.rand.at(scene.now);
+        match why {
+            Why::Decide => self.decide(scene),
+            Why::Retry { op, attempts } => self.retry(op, attempts, scene),
+            Why::HangUp { request } => self.hang_up(request, scene),
+            Why::KeepAlive => self.keep_alive(scene),
+            Why::Renew { fence } => self.renew(fence, scene),
+            Why::LetGo { fence } => self.let_go(fence, scene),
+            Why::Write { fence } => {
+                let local = self.local(scene.now);
+                let held = self.held.iter().find(|held| held.fence == fence);
+                if let Some(held) = held
+                    && held.until > local
+                {
+                    for part in held.parts.iter() {
+                        let key = part.key.clone();
+                        scene.acts.push(Act::Write { key, fence });
+                    }
+                }
+            }
+        }
+    }
+
+    /// The client crashes, and forgets everything.
+    pub fn crash(&mut self, scene: &mut Scene<'_>) {
+        scene.marks.hit(Mark::ClientCrash);
+        for held in self.held.drain(..) {
+            scene.checkers.beliefs.on_stopped(ZONE, held.fence);
+        }
+        for op in std::mem::take(&mut self.ops).into_values() {
+            op.stop_believing(scene);
+        }
+        let conn = self.conn();
+        for (request, attempt) in std::mem::take(&mut self.attempts) {
+            let tag = Tag { conn, request };
+            let server = attempt.server;
+            scene.acts.push(Act::HangUp { server, tag });
+        }
+        if self.session.is_some() {
+            let servers = 0..scene.servers;
+            let close = servers.map(|server| Act::Close { server, conn });
+            scene.acts.extend(close);
+        }
+        self.life += 1;
+        self.last_slot = Slot::new(0);
+        self.session = None;
+        self.next_seq = 0;
+        self.open_seqs.clear();
+        self.dead_until = scene.now + self.rand.exponential(500_000_000);
+    }
+
+    fn conn(&self) -> u64 {
+        (self.index as u64) << 32 | self.life
+    }
+
+    fn let_go_later(&mut self, fence: Fence, scene: &mut Scene<'_>) -> Nanos {
+        let hold = self.rand.exponential(self.knobs.hold);
+        scene.acts.push(Act::Wake {
+            at: scene.now + hold,
+            why: Why::LetGo { fence },
+        });
+        hold
+    }
+
+    /// The client got a grant, and believes in it as long as its clock allows.
+    fn hold(&mut self, grant: &Grant, token: Token, first_sent: u64, scene: &mut Scene<'_>) {
+        let until = match grant.life {
+            Life::Lease { ttl_ms } => first_sent.saturating_add(belief_ns(ttl_ms)),
+            Life::Static | Life::Fixed { .. } => {
+                let end = |ms| first_sent.saturating_add(belief_ns(ms));
+                grant.remaining_ms.map_or(u64::MAX, end)
+            }
+            // A client that asked to close its session no longer believes in the session's grants.
+            Life::Session => match &self.session {
+                Some(session)
+                    if !session.closing
+                        && Some(session.id) == grant.session
+                        && session.taken.iter().all(|taken| taken.fence != grant.fence) =>
+                {
+                    session.until
+                }
+                Some(_) | None => return,
+            },
+        };
+        self.believe(grant, token, until, scene);
+    }
+
+    /// The client believes in a grant until `until`.
+    fn believe(&mut self, grant: &Grant, token: Token, until: u64, scene: &mut Scene<'_>) {
+        let until_true = self.believed(scene, until);
+        let (errors, beliefs) = (&mut scene.checkers.errors, &mut scene.checkers.beliefs);
+        let held = ((grant.zone, grant.fence), &grant.parts);
+        beliefs.on_held(scene.now, self.index, held, until_true, errors);
+        let forgotten = grant.life != Life::Static && self.rand.chance(self.knobs.forget_ppm);
+        let proof = Proof::of(grant, token);
+        self.held.push(Held {
+            parts: grant.parts.clone(),
+            fence: grant.fence,
+            life: grant.life,
+            proof,
+            until,
+            ttl_asked: 0,
+            renewal: 0,
+            releasing: false,
+            forgotten,
+            entries: u32::from(grant.entered > 0),
+        });
+        let fence = grant.fence;
+        let hold = self.let_go_later(fence, scene);
+        let write = self.rand.below(2 * hold + 1);
+        scene.acts.push(Act::Wake {
+            at: scene.now + write,
+            why: Why::Write { fence },
+        });
+        if let Life::Lease { ttl_ms } = grant.life {
+            let pause = ttl_ms * 1_000_000 / 3;
+            // After a wait or a conversion less time may be left.
+            let is_late = until <= self.local(scene.now) + pause;
+            let pause = if is_late { 0 } else { pause };
+            scene.acts.push(Act::Wake {
+                at: scene.now + pause,
+                why: Why::Renew { fence },
+            });
+        }
+    }
+}

@@ -1,0 +1,73 @@
+//! A client that stops waiting for an answer.
+
+use super::operation::{Doing, Op};
+use super::{Act, Client, Scene, Why};
+use crate::Nanos;
+use crate::run::coverage::Mark;
+use tenure_core::base::ids::{Slot, Tag};
+use tenure_core::protocol::command::Client as Named;
+use tenure_core::protocol::key::Key;
+
+impl Client {
+    /// Disconnects at once, or within `patience`. The client may send the request again then.
+    pub(super) fn hang_up_soon(&mut self, request: u64, patience: Nanos, scene: &mut Scene<'_>) {
+        if self.rand.chance(300_000) {
+            return self.hang_up(request, scene);
+        }
+        let at = scene.now + self.rand.below(patience);
+        let why = Why::HangUp { request };
+        scene.acts.push(Act::Wake { at, why });
+    }
+
+    /// Disconnects, unless the request was answered. No answer to it arrives afterwards.
+    pub(super) fn hang_up(&mut self, request: u64, scene: &mut Scene<'_>) {
+        let Some(attempt) = self.attempts.remove(&request) else {
+            return;
+        };
+        scene.marks.hit(Mark::ClientHangUp);
+        let op = self.ops.get_mut(&attempt.op);
+        let is_queued = op.is_some_and(|op| {
+            op.left = true;
+            op.ticket.is_some()
+        });
+        scene.marks.sometimes(is_queued, Mark::WaiterHangUp);
+        self.leave(attempt.server, request, scene);
+    }
+
+    /// The single locks that the client waits for without having disconnected, and the slots since
+    /// when.
+    pub fn waits_for(&self) -> impl Iterator<Item = (&Key, Slot)> {
+        let waits = |op: &&Op| op.ticket.is_some() && !op.cancelling && !op.left;
+        self.attempts.values().filter_map(move |attempt| {
+            let op = self.ops.get(&attempt.op).filter(waits)?;
+            match &op.doing {
+                Doing::Acquire(acquire)
+                    if acquire.any.is_none() && acquire.parts.indirect().is_none() =>
+                {
+                    Some((&acquire.parts.first().key, op.queued))
+                }
+                _ => None,
+            }
+        })
+    }
+
+    fn leave(&self, server: usize, request: u64, scene: &mut Scene<'_>) {
+        let conn = self.conn();
+        let tag = Tag { conn, request };
+        scene.acts.push(Act::HangUp { server, tag });
+    }
+
+    /// Ends an operation and its other attempts.
+    pub(super) fn forget(&mut self, id: u64, scene: &mut Scene<'_>) -> Option<Op> {
+        let others = self.attempts.extract_if(.., |_, attempt| attempt.op == id);
+        for (request, attempt) in others.collect::<Vec<_>>() {
+            self.leave(attempt.server, request, scene);
+        }
+        let op = self.ops.remove(&id)?;
+        op.stop_believing(scene);
+        if let Named::Session { seq, .. } = op.request.client {
+            self.open_seqs.remove(&seq.get());
+        }
+        Some(op)
+    }
+}

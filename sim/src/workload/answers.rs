@@ -1,0 +1,571 @@
+//! How a client reacts to answers.
+
+use super::operation::{Doing, Op};
+use super::{Act, Client, Scene, Session, Why, ZONE, belief_ns};
+use crate::Nanos;
+use crate::check::Violations;
+use crate::check::call_history::{Call, Told};
+use crate::run::coverage::Mark;
+use crate::scenario::MS;
+use tenure_core::base::ids::{Fence, SessionId, Slot, Tag};
+use tenure_core::config::Principal;
+use tenure_core::node::input::{Ask, Token};
+use tenure_core::node::output::{Failure, Reply};
+use tenure_core::protocol::answer::{Answer, Refusal, Taken};
+use tenure_core::protocol::command::{Client as Named, Life};
+use tenure_core::protocol::key::Key;
+use tenure_core::query::{LockView, Verdict};
+
+/// How soon a client asks another server if one is not ready.
+const ELSEWHERE_AFTER: Nanos = 20 * MS;
+
+impl Client {
+    /// An answer arrived. The client reacts, and shows it to the checkers.
+    pub fn told(&mut self, tag: Tag, reply: &Reply, scene: &mut Scene<'_>) {
+        self.rand.at(scene.now);
+        let Some(attempt) = self.attempts.get(&tag.request).copied() else {
+            return;
+        };
+        if tag.conn != self.conn() {
+            return;
+        }
+        if !matches!(
+            reply,
+            Reply::Decided {
+                answer: Answer::Queued { .. } | Answer::Offered { .. },
+                ..
+            }
+        ) {
+            self.attempts.remove(&tag.request);
+        }
+        match reply {
+            Reply::Decided {
+                answer,
+                token,
+                slot,
+                ..
+            } => {
+                self.last_slot = self.last_slot.max(*slot);
+                self.note_order(attempt.op, *slot, scene);
+                self.decided(attempt.op, answer, (*token, *slot), scene);
+            }
+            Reply::Resumed => {
+                scene.marks.hit(Mark::SessionResumed);
+                self.finish(attempt.op, scene);
+            }
+            Reply::Lock { view, slot, .. } => {
+                self.read(view, (attempt.told, *slot), scene);
+                let fences = view.holders.iter().map(|holder| holder.fence).collect();
+                if let Some(op) = self.finish(attempt.op, scene) {
+                    self.note_call(&view.key, &op, Told::Read { fences }, scene);
+                }
+            }
+            Reply::Verdict { verdict, slot, .. } => {
+                self.verified(attempt.op, verdict, (attempt.told, *slot), scene);
+                self.finish(attempt.op, scene);
+            }
+            Reply::Events { page, .. } => self.heard(attempt.op, page, scene),
+            Reply::Position { place, .. } => self.placed(attempt.op, place.as_ref(), scene),
+            Reply::DryRun { outcome, slot, .. } => {
+                self.foretold(attempt.op, outcome, (attempt.told, *slot), scene);
+            }
+            Reply::Locks { page, slot, .. } => {
+                self.listed(attempt.op, page, (attempt.told, *slot), scene);
+            }
+            Reply::Config { .. }
+            | Reply::Sessions { .. }
+            | Reply::SessionContents { .. }
+            | Reply::Waiting { .. }
+            | Reply::Limits { .. }
+            | Reply::Items { .. }
+            | Reply::Queues { .. }
+            | Reply::Servers { .. }
+            | Reply::Snapshot { .. }
+            | Reply::Me { .. } => {
+                self.finish(attempt.op, scene);
+            }
+            Reply::Failed(failure) => self.failed(attempt.op, failure, scene),
+        }
+    }
+
+    /// An answer to a request that began after another answer comes later in the log.
+    fn note_order(&self, id: u64, slot: Slot, scene: &mut Scene<'_>) {
+        if let Some(op) = self.ops.get(&id) {
+            scene.checkers.errors.check(
+                slot > op.told,
+                "what is asked after an answer stands behind it",
+                || format!("{:?} at {slot}, asked after {}", op.doing, op.told),
+            );
+        }
+    }
+
+    /// Reports a call to the linearizability checker, which does not see the log.
+    fn note_call(&self, key: &Key, op: &Op, told: Told, scene: &mut Scene<'_>) {
+        scene.checkers.calls.on_answer(Call {
+            client: self.index,
+            key: key.clone(),
+            called: op.began,
+            returned: Some(scene.now),
+            told,
+        });
+    }
+
+    pub(super) fn finish(&mut self, id: u64, scene: &mut Scene<'_>) -> Option<Op> {
+        self.acked += 1;
+        self.forget(id, scene)
+    }
+
+    pub(super) fn read(&mut self, view: &LockView, slots: (Slot, Slot), scene: &mut Scene<'_>) {
+        scene.marks.hit(Mark::ReadAnswered);
+        scene
+            .marks
+            .sometimes(!view.holders.is_empty(), Mark::ReadOfHeld);
+        let checkers = &mut *scene.checkers;
+        checkers
+            .history
+            .reads
+            .on_read(slots, ZONE, view, &mut checkers.errors);
+        checkers
+            .history
+            .on_card_read(slots.1, ZONE, view, &mut checkers.errors);
+        if let Some(card) = &view.card {
+            self.cards.insert(view.key.clone(), card.version);
+        }
+        self.note_waiting(view);
+        for holder in &view.holders {
+            if self.seen.len() < 8 && self.held.iter().all(|held| held.fence != holder.fence) {
+                self.seen
+                    .push((view.key.clone(), holder.fence, holder.session));
+            }
+        }
+    }
+
+    /// A client asked whether a grant holds. The answer must agree with the log, and show no grant
+    /// to a client with a forged proof.
+    fn verified(&mut self, id: u64, verdict: &Verdict, slots: (Slot, Slot), scene: &mut Scene<'_>) {
+        scene.marks.hit(Mark::Verified);
+        let checkers = &mut *scene.checkers;
+        let (reads, errors) = (&checkers.history.reads, &mut checkers.errors);
+        reads.on_verdict(slots, ZONE, verdict, errors);
+        let Some(op) = self.ops.get(&id) else {
+            return;
+        };
+        errors.check(
+            !matches!(op.doing, Doing::Forge) || verdict.held.is_none(),
+            "only a client with the proof releases",
+            || format!("a forged token was answered {verdict:?}"),
+        );
+        let local = self.clock.read(scene.now).as_nanos() + errors.clock_slack;
+        let (Doing::Verify { until }, None) = (&op.doing, &verdict.held) else {
+            return;
+        };
+        // If the client believed in the grant when it asked and still does, the grant held in
+        // between.
+        let held = |held: &super::Held| {
+            held.fence == verdict.fence && held.until > local && !held.releasing
+        };
+        let is_taken = checkers.beliefs.is_taken(ZONE, verdict.fence);
+        errors.check(
+            *until <= local || !self.held.iter().any(held) || is_taken,
+            "nothing ends while its holder relies on it",
+            || format!("{} holds no more for a third party", verdict.fence),
+        );
+    }
+
+    fn decided(
+        &mut self,
+        id: u64,
+        answer: &Answer,
+        (token, slot): (Option<Token>, Slot),
+        scene: &mut Scene<'_>,
+    ) {
+        let Some(op) = self.ops.get_mut(&id) else {
+            return;
+        };
+        if let Answer::Queued { ticket, .. } = answer {
+            (op.ticket, op.queued) = (Some(*ticket), slot);
+        }
+        if matches!(answer, Answer::Queued { .. } | Answer::Offered { .. }) {
+            return;
+        }
+        let Some(op) = self.finish(id, scene) else {
+            return;
+        };
+        self.note_answer(&op, answer, scene);
+        if let Doing::Convert(change) = &op.doing {
+            self.converted(change, (answer, token), op.first_sent, scene);
+        }
+        let errors = &mut scene.checkers.errors;
+        errors.check(
+            !matches!(op.doing, Doing::Forge) || matches!(answer, Answer::Refused(_)),
+            "only a client with the proof releases",
+            || format!("a forged proof was answered {answer:?}"),
+        );
+        match answer {
+            Answer::Granted(grant) => {
+                scene.marks.hit(Mark::Granted);
+                match token {
+                    Some(_) if matches!(op.doing, Doing::Convert(_)) => {}
+                    Some(token) => self.taken(grant, token, op.first_sent, scene),
+                    None => errors.broken("a grant has its token", grant.fence.to_string()),
+                }
+            }
+            Answer::Renewed {
+                fence,
+                ttl_ms,
+                renewal,
+                ..
+            } => self.renewed((*fence, *ttl_ms, *renewal), (op.first_sent, slot), scene),
+            Answer::Released { entered: 1.., .. } => {}
+            Answer::Released { fence, already, .. } => {
+                let mark = [Mark::Released, Mark::ReleasedAlready][usize::from(*already)];
+                scene.marks.hit(mark);
+                self.held.retain(|held| held.fence != *fence);
+            }
+            Answer::Transferred { fence, .. } => {
+                scene.marks.hit(Mark::HandedOn);
+                self.held.retain(|held| held.fence != *fence);
+            }
+            Answer::Cancelled { .. } => scene.marks.hit(Mark::Cancelled),
+            Answer::SessionOpened { session, ttl_ms } => {
+                self.session_opened(*session, *ttl_ms, token, op.first_sent, scene);
+            }
+            Answer::KeptAlive {
+                session,
+                ttl_ms,
+                taken,
+            } => {
+                let kept = (op.first_sent, *ttl_ms, slot);
+                self.kept_alive(*session, taken, kept, scene);
+            }
+            Answer::SessionClosed { session } => self.session_closed(*session, scene),
+            Answer::Configured { mark } => self.config_seen = self.config_seen.max(mark.change),
+            Answer::Refused(refusal) => self.refused(&op, refusal, scene),
+            _ => self.worked(&op, answer, scene),
+        }
+    }
+
+    fn note_answer(&mut self, op: &Op, answer: &Answer, scene: &mut Scene<'_>) {
+        match (answer, &op.request.ask) {
+            // Of a re-entrant grant only the first entry counts as a grant, and only the last
+            // release as a release.
+            (Answer::Granted(grant), _) if !self.is_first_entry(grant) => {}
+            (Answer::Released { entered: 1.., .. }, _) => {}
+            (Answer::Granted(grant), _) => {
+                let op = &self.since_first_asked(op, grant);
+                for part in grant.parts.iter() {
+                    let told = Told::Granted {
+                        fence: grant.fence,
+                        mode: part.mode,
+                        kept: grant.life == Life::Static && grant.remaining_ms.is_none(),
+                    };
+                    self.note_call(&part.key, op, told, scene);
+                }
+            }
+            (Answer::Converted { .. }, _) if matches!(op.doing, Doing::Keep) => {}
+            (Answer::Converted { fence }, Ask::Convert(convert)) => {
+                for part in convert.parts.iter() {
+                    let (fence, mode) = (*fence, part.mode);
+                    self.note_call(&part.key, op, Told::Converted { fence, mode }, scene);
+                }
+            }
+            (
+                Answer::Released { fence, .. } | Answer::Transferred { fence, .. },
+                Ask::Release { proof, .. } | Ask::Transfer { proof, .. },
+            ) => {
+                let fence = *fence;
+                let already = matches!(answer, Answer::Released { already: true, .. });
+                let told = || Told::Released { fence, already };
+                let held = self.held.iter().find(|held| held.fence == fence);
+                match held {
+                    Some(held) => {
+                        for part in held.parts.iter() {
+                            self.note_call(&part.key, op, told(), scene);
+                        }
+                    }
+                    None => self.note_call(&proof.key, op, told(), scene),
+                }
+            }
+            (
+                Answer::Completed { .. } | Answer::AttemptFailed { .. },
+                Ask::Complete { proof }
+                | Ask::FailAttempt { proof }
+                | Ask::ReportFailure { proof, .. },
+            ) => {
+                let (fence, already) = (proof.fence, false);
+                self.note_call(&proof.key, op, Told::Released { fence, already }, scene);
+            }
+            (_, _) => {}
+        }
+    }
+
+    pub(super) fn extend(
+        &mut self,
+        fence: Fence,
+        (until, slot): (u64, Slot),
+        scene: &mut Scene<'_>,
+    ) {
+        let until_true = self.believed(scene, until);
+        if let Some(held) = self.held.iter_mut().find(|held| held.fence == fence)
+            && !held.releasing
+        {
+            held.until = held.until.max(until);
+            let checkers = &mut *scene.checkers;
+            checkers
+                .beliefs
+                .on_extended((ZONE, fence), until_true, slot, &mut checkers.errors);
+        }
+    }
+
+    /// Whether this is the client's present session. A late answer may be about an earlier one.
+    fn lives_in(&self, session: SessionId) -> bool {
+        self.session.as_ref().is_some_and(|mine| mine.id == session)
+    }
+
+    fn kept_alive(
+        &mut self,
+        id: SessionId,
+        taken: &[Taken],
+        (first_sent, ttl_ms, slot): (u64, u64, Slot),
+        scene: &mut Scene<'_>,
+    ) {
+        scene.marks.hit(Mark::KeptAlive);
+        if !self.lives_in(id) {
+            return;
+        }
+        self.taken_away(taken, scene);
+        let Some(session) = &mut self.session else {
+            return;
+        };
+        let until = |ms| first_sent.saturating_add(belief_ns(ms));
+        session.until = session.until.max(until(ttl_ms));
+        let mine = self.held.iter().filter(|held| held.life == Life::Session);
+        let fences: Vec<Fence> = mine.map(|held| held.fence).collect();
+        for fence in fences {
+            // The client may believe in a revoked grant until its end.
+            let wanted = taken.iter().find(|taken| taken.fence == fence);
+            let ms = wanted.map_or(ttl_ms, |wanted| wanted.remaining_ms.min(ttl_ms));
+            self.extend(fence, (until(ms), slot), scene);
+        }
+    }
+
+    fn session_opened(
+        &mut self,
+        id: SessionId,
+        ttl_ms: u64,
+        secret: Option<Token>,
+        first_sent: u64,
+        scene: &mut Scene<'_>,
+    ) {
+        scene.marks.hit(Mark::SessionOpened);
+        // The server may have lost the connection to this client since it opened the session. Until
+        // the first keep-alive the client can rely only on the grace period.
+        let grace_ms = self.grace_ms();
+        let sure_ms = ttl_ms.min(grace_ms.unwrap_or(ttl_ms));
+        self.session = Some(Session {
+            id,
+            secret,
+            ttl_ms,
+            until: first_sent.saturating_add(belief_ns(sure_ms)),
+            closing: false,
+            taken: Vec::new(),
+        });
+        self.next_seq = 0;
+        self.open_seqs.clear();
+        let pause_ms = grace_ms.map_or(ttl_ms / 4, |_| 0);
+        let at = scene.now + pause_ms * 1_000_000;
+        let why = Why::KeepAlive;
+        scene.acts.push(Act::Wake { at, why });
+    }
+
+    fn session_closed(&mut self, session: SessionId, scene: &mut Scene<'_>) {
+        scene.marks.hit(Mark::SessionClosed);
+        if self.lives_in(session) {
+            self.session_over(scene);
+        }
+    }
+
+    /// The session has ended, with all its grants and requests.
+    fn session_over(&mut self, scene: &mut Scene<'_>) {
+        self.session = None;
+        let mine = self.held.iter().filter(|held| held.life == Life::Session);
+        for held in mine {
+            scene.checkers.beliefs.on_stopped(ZONE, held.fence);
+        }
+        self.held.retain(|held| held.life != Life::Session);
+        let named = |op: &Op| matches!(op.request.client, Named::Session { .. });
+        let ended: Vec<u64> = self
+            .ops
+            .iter()
+            .filter(|(_, op)| named(op))
+            .map(|(id, _)| *id)
+            .collect();
+        for id in ended {
+            self.forget(id, scene);
+        }
+        self.open_seqs.clear();
+    }
+
+    /// Whether the session of a request, if it has one, is still open for the client.
+    fn session_goes_on(&self, op: &Op) -> bool {
+        let Named::Session { id, .. } = op.request.client else {
+            return true;
+        };
+        let session = self.session.as_ref();
+        session.is_some_and(|session| session.id == id && !session.closing)
+    }
+
+    /// Checks that a wait was cancelled only because the client cancelled it, disconnected or
+    /// closed its session.
+    fn is_cancelled(&self, op: &Op, errors: &mut Violations) {
+        let is_asked_for = op.cancelling || op.left || !self.session_goes_on(op);
+        errors.check(is_asked_for, "a client that waits is not cancelled", || {
+            format!("client {} waited, and never hung up", self.index)
+        });
+    }
+
+    fn refused(&mut self, op: &Op, refusal: &Refusal, scene: &mut Scene<'_>) {
+        let errors = &mut scene.checkers.errors;
+        let local = self.clock.read(scene.now).as_nanos() + errors.clock_slack;
+        match (&op.doing, refusal) {
+            (
+                Doing::Renew { fence } | Doing::Release { fence } | Doing::Transfer { fence },
+                Refusal::NotHeld,
+            ) => {
+                let believes = |held: &super::Held| {
+                    held.fence == *fence && held.until > local && !held.releasing
+                };
+                errors.check(
+                    !self.held.iter().any(believes)
+                        || scene.checkers.beliefs.is_taken(ZONE, *fence),
+                    "nothing ends while its holder relies on it",
+                    || format!("client {} was told that {fence} is not held", self.index),
+                );
+                self.held.retain(|held| held.fence != *fence);
+            }
+            (Doing::Acquire(_), Refusal::Cancelled) => self.is_cancelled(op, errors),
+            (Doing::Open, Refusal::SessionGone) => {}
+            (_, Refusal::SessionGone | Refusal::SessionKilled) => {
+                self.session_refused(op, refusal, local, scene);
+            }
+            (
+                Doing::Transfer { fence },
+                Refusal::Held { .. }
+                | Refusal::NoSuchTicket
+                | Refusal::Entered { .. }
+                | Refusal::Converting
+                | Refusal::Revoked
+                | Refusal::ZoneClosed,
+            ) => {
+                scene.marks.hit(Mark::NotHandedOn);
+                self.not_transferred(*fence, scene);
+            }
+            (Doing::Configure, Refusal::ConfigMoved { now }) => {
+                self.config_seen = self.config_seen.max(now.change);
+            }
+            (Doing::Forge, _) => {}
+            (_, Refusal::Forgotten) => errors.broken(
+                "a retry gets its answer",
+                format!("client {}: {:?} was forgotten", self.index, op.doing),
+            ),
+            (_, _) => {}
+        }
+    }
+
+    /// The client was told that its session is gone.
+    fn session_refused(&mut self, op: &Op, refusal: &Refusal, local: u64, scene: &mut Scene<'_>) {
+        let errors = &mut scene.checkers.errors;
+        let named = match (&op.request.ask, op.request.client) {
+            (Ask::KeepAlive { session } | Ask::CloseSession { session }, _) => Some(*session),
+            (_, Named::Session { id, .. }) => Some(id),
+            (_, Named::None | Named::Key(_)) => None,
+        };
+        let Some(session) = &self.session else {
+            return;
+        };
+        if named.is_some_and(|id| id != session.id) {
+            return;
+        }
+        let is_killed = scene.checkers.history.is_killed(session.id);
+        errors.check(
+            session.closing || session.until <= local || is_killed,
+            "nothing ends while its holder believes",
+            || format!("client {} was told that its session is gone", self.index),
+        );
+        let is_told = *refusal == Refusal::SessionKilled;
+        scene.marks.sometimes(is_told, Mark::ToldOfKill);
+        errors.check(
+            !is_told || is_killed,
+            "a client is told that an operator ended its session",
+            || format!("client {} was told that an operator did it", self.index),
+        );
+        self.session_over(scene);
+    }
+
+    fn failed(&mut self, id: u64, failure: &Failure, scene: &mut Scene<'_>) {
+        let Some(op) = self.ops.get(&id) else {
+            return;
+        };
+        let forged = matches!(op.doing, Doing::Forge);
+        let errors = &mut scene.checkers.errors;
+        match failure {
+            Failure::BadProof => {
+                scene.marks.sometimes(forged, Mark::BadProofRefused);
+                errors.check(forged, "the right proof is taken", || {
+                    format!("{:?}", op.doing)
+                });
+                self.finish(id, scene);
+                return;
+            }
+            Failure::Invalid(what) => {
+                let detail = format!("{:?}: {what}", op.doing);
+                errors.broken("a right request is taken", detail);
+                return;
+            }
+            // The client retries until it has the right, or gives up.
+            Failure::Unauthenticated(_) | Failure::Forbidden(_)
+                if self.principal != Principal::Local =>
+            {
+                scene.marks.hit(Mark::UserRefused);
+            }
+            Failure::Unauthenticated(_) | Failure::Forbidden(_) | Failure::NoSuchZone => {
+                let detail = format!("{:?}: {failure}", op.doing);
+                errors.broken(
+                    "clients that need no rights are refused nothing for want of them",
+                    detail,
+                );
+                return;
+            }
+            Failure::Busy => {
+                scene.marks.hit(Mark::AnsweredBusy);
+                // A server accepts few watches. Clients that insist would keep each other waiting.
+                if matches!(op.request.ask, Ask::Watch(_)) {
+                    self.finish(id, scene);
+                    return;
+                }
+            }
+            Failure::DiskFull => scene.marks.hit(Mark::AnsweredDiskFull),
+            Failure::TooFast | Failure::UserTooFast(_) => {}
+            Failure::NotReady(_) | Failure::CutOff => {
+                scene.marks.hit(match failure {
+                    Failure::CutOff => Mark::AnsweredCutOff,
+                    _ => Mark::AnsweredNotReady,
+                });
+                // Another server may be ready: the client asks it soon, without waiting for its
+                // patience to end.
+                let attempts = op.sent;
+                scene.acts.push(Act::Wake {
+                    at: scene.now + ELSEWHERE_AFTER,
+                    why: Why::Retry { op: id, attempts },
+                });
+            }
+            Failure::Late { slot } => return self.on_late(id, *slot, scene),
+            Failure::Stalled => scene.marks.hit(Mark::AnsweredStalled),
+            Failure::NoQuorum => scene.marks.hit(Mark::AnsweredNoQuorum),
+            Failure::Unknown => scene.marks.hit(Mark::AnsweredUnknown),
+        }
+        if op.request.client == Named::None && !op.doing.is_read() {
+            self.forget(id, scene);
+        }
+    }
+}

@@ -1,0 +1,260 @@
+//! A client that converts a lock to another mode, or to another number of permits. As soon as it
+//! asks, it relies only on what both modes allow, because the conversion may take effect long
+//! before the answer arrives.
+
+use super::operation::{Doing, Op};
+use super::{Act, Client, Held, Scene, Why, ZONE, belief_ns};
+use crate::Nanos;
+use crate::check::locks::converted;
+use crate::scenario::MS;
+use tenure_core::base::ids::Fence;
+use tenure_core::node::input::{Ask, Convert, Token};
+use tenure_core::protocol::answer::{Answer, Grant, Refusal};
+use tenure_core::protocol::command::{Life, Mode};
+use tenure_core::protocol::key::KeyKind;
+use tenure_core::protocol::lock_set::{Part, Parts};
+
+/// The modes that are converted into each other, from the weakest to the strongest.
+const LADDER: [Mode; 4] = [
+    Mode::Null,
+    Mode::ConcurrentRead,
+    Mode::Shared,
+    Mode::Exclusive,
+];
+/// How often a client asks for a stronger mode, if there is one.
+const MORE_PPM: u64 = 800_000;
+/// How often a client waits for a stronger mode, and how long, in milliseconds.
+const WAIT_PPM: u64 = 500_000;
+const WAIT_MS: (u64, u64) = (50, 2_000);
+/// When a renewal is due during a conversion, the client tries it again after this time.
+const RENEW_AFTER: Nanos = 100 * MS;
+
+/// A grant and the modes to which the client asked to convert it.
+#[derive(Clone, Debug)]
+pub(super) struct Change {
+    held: Held,
+    to: Parts,
+}
+
+impl Change {
+    pub(super) const fn keys(&self) -> &Parts {
+        &self.to
+    }
+
+    pub(super) const fn fence(&self) -> Fence {
+        self.held.fence
+    }
+}
+
+/// Whether a grant may be converted: it is for plain locks, not re-entrant, and ends with its lease
+/// or session, so that no grant is left if the result stays unknown.
+fn is_convertible(held: &Held) -> bool {
+    let ends = matches!(held.life, Life::Lease { .. } | Life::Session);
+    let is_plain = held.parts.iter().all(|it| it.key.kind() == KeyKind::Plain);
+    ends && is_plain && held.entries == 0 && !held.releasing && !held.forgotten
+}
+
+impl Client {
+    /// Converts a held lock from time to time. Returns whether it did.
+    pub(super) fn converts(&mut self, scene: &mut Scene<'_>) -> bool {
+        if !self.converter.chance(self.knobs.convert_ppm) {
+            return false;
+        }
+        let closing = self.is_closing();
+        if !closing && self.keeps(scene) {
+            return true;
+        }
+        let Some(at) = self.held.iter().position(is_convertible) else {
+            return false;
+        };
+        let part = self.held[at].parts.first().clone();
+        let Some((mode, is_less)) = self.another_mode(part.mode).filter(|_| !closing) else {
+            return false;
+        };
+        let part = Part { mode, ..part };
+        let waits = !is_less && self.converter.chance(WAIT_PPM);
+        let wait_ms = if waits {
+            self.converter.log_uniform(WAIT_MS.0, WAIT_MS.1)
+        } else {
+            0
+        };
+        let held = self.held.remove(at);
+        if is_less {
+            self.has_less_from_now(&held, &part, scene);
+        }
+        let to = converted(&held.parts, &part);
+        let proof = &held.proof;
+        let ask = Ask::Convert(Convert {
+            parts: to.clone(),
+            fence: held.fence,
+            session: proof.session,
+            token: proof.token,
+            bound: None,
+            wait_ms,
+        });
+        let name = self.name();
+        let change = Change { held, to };
+        self.start(Doing::Convert(Box::new(change)), name, ask, scene);
+        true
+    }
+
+    /// While a conversion waits, asks for the modes that the client has already. That changes
+    /// nothing, whatever happens to the other request. Returns whether it did.
+    fn keeps(&mut self, scene: &mut Scene<'_>) -> bool {
+        let waiting = self.ops.values().find_map(|op| match &op.doing {
+            Doing::Convert(change) if op.ticket.is_some() => Some(change.held.clone()),
+            _ => None,
+        });
+        let Some(held) = waiting else { return false };
+        let ask = Ask::Convert(Convert {
+            parts: held.parts,
+            fence: held.fence,
+            session: held.proof.session,
+            token: held.proof.token,
+            bound: None,
+            wait_ms: 0,
+        });
+        let name = self.name();
+        self.start(Doing::Keep, name, ask, scene);
+        true
+    }
+
+    /// Another mode or number of permits, and whether it is weaker.
+    fn another_mode(&mut self, had: Mode) -> Option<(Mode, bool)> {
+        if let Mode::Permits { n: had, capacity } = had {
+            let others = capacity.checked_sub(1).filter(|others| *others > 0)?;
+            let n = self.converter.range(1, others.into()) as u32;
+            let n = if n < had { n } else { n + 1 };
+            return Some((Mode::Permits { n, capacity }, n < had));
+        }
+        let had = LADDER.iter().position(|mode| *mode == had)?;
+        let wanted = self.another_rung(had);
+        Some((LADDER[wanted], wanted < had))
+    }
+
+    /// Mostly a stronger mode: most locks are taken in the strongest one, and the client wants that
+    /// back.
+    fn another_rung(&mut self, had: usize) -> usize {
+        let above = LADDER.len() - 1 - had;
+        let is_above = above > 0 && (had == 0 || self.converter.chance(MORE_PPM));
+        if is_above {
+            had + 1 + self.converter.index(above)
+        } else {
+            self.converter.index(had)
+        }
+    }
+
+    fn has_less_from_now(&self, held: &Held, part: &Part, scene: &mut Scene<'_>) {
+        let checkers = &mut *scene.checkers;
+        checkers.beliefs.on_less((ZONE, held.fence), part);
+        let less = (held.fence, part.mode);
+        checkers
+            .calls
+            .on_convert(self.index, &part.key, scene.now, less);
+    }
+
+    /// Whether a grant is being converted.
+    pub(super) fn is_converting(&self, fence: Fence) -> bool {
+        let is_it =
+            |op: &Op| matches!(&op.doing, Doing::Convert(change) if change.held.fence == fence);
+        self.ops.values().any(is_it)
+    }
+
+    /// Renews a grant after its conversion.
+    pub(super) fn renew_converted(&self, fence: Fence, scene: &mut Scene<'_>) {
+        if self.is_converting(fence) {
+            let (at, why) = (scene.now + RENEW_AFTER, Why::Renew { fence });
+            scene.acts.push(Act::Wake { at, why });
+        }
+    }
+
+    /// The client closes its session, which also ends the grants that are being converted.
+    pub(super) fn stop_converting(&self, scene: &mut Scene<'_>) {
+        for op in self.ops.values() {
+            if let Doing::Convert(change) = &op.doing
+                && change.held.life == Life::Session
+            {
+                scene.checkers.beliefs.on_stopped(ZONE, change.held.fence);
+            }
+        }
+    }
+
+    /// A conversion was answered, and the client believes in its result.
+    pub(super) fn converted(
+        &mut self,
+        change: &Change,
+        (answer, token): (&Answer, Option<Token>),
+        first_sent: u64,
+        scene: &mut Scene<'_>,
+    ) {
+        let held = &change.held;
+        match answer {
+            Answer::Granted(grant) => {
+                if let Some(token) = token {
+                    self.has_more(held, (grant, token), first_sent, scene);
+                }
+            }
+            Answer::Converted { .. } => self.has_still(held, &change.to, scene),
+            Answer::Refused(Refusal::NotHeld) => {
+                let errors = &mut scene.checkers.errors;
+                let local = self.clock.read(scene.now).as_nanos() + errors.clock_slack;
+                let is_over = held.until <= local || !self.lives_on(held);
+                errors.check(
+                    is_over || scene.checkers.beliefs.is_taken(ZONE, held.fence),
+                    "nothing ends while its holder relies on it",
+                    || format!("{} was not held when it was converted", held.fence),
+                );
+            }
+            Answer::Refused(
+                Refusal::Held { .. }
+                | Refusal::WaitTimeout { .. }
+                | Refusal::UpgradeDeadlock { .. }
+                | Refusal::Deadlock { .. }
+                | Refusal::HasCapacity { .. }
+                | Refusal::Revoked
+                | Refusal::Cancelled
+                | Refusal::ZoneClosed,
+            ) => self.has_still(held, &held.parts, scene),
+            // Another attempt may still take effect, so the client lets the grant expire.
+            _ => {}
+        }
+    }
+
+    /// Whether the grant's session, if it lives with one, is still open for the client.
+    fn lives_on(&self, held: &Held) -> bool {
+        let session = self.session.as_ref().filter(|session| !session.closing);
+        let is_its = session.is_some_and(|session| Some(session.id) == held.proof.session);
+        held.life != Life::Session || is_its
+    }
+
+    /// The client has a new grant, for the remaining life of the old one.
+    fn has_more(
+        &mut self,
+        held: &Held,
+        (grant, token): (&Grant, Token),
+        first_sent: u64,
+        scene: &mut Scene<'_>,
+    ) {
+        if held.life == Life::Session {
+            return self.hold(grant, token, first_sent, scene);
+        }
+        let left = grant.remaining_ms.map_or(0, belief_ns);
+        let until = held.until.max(first_sent.saturating_add(left));
+        self.believe(grant, token, until, scene);
+    }
+
+    /// The client has the same grant, with these parts.
+    fn has_still(&mut self, held: &Held, parts: &Parts, scene: &mut Scene<'_>) {
+        if !self.lives_on(held) {
+            return;
+        }
+        let until = self.believed(scene, held.until);
+        let (errors, beliefs) = (&mut scene.checkers.errors, &mut scene.checkers.beliefs);
+        let place = (ZONE, held.fence);
+        beliefs.on_held(scene.now, self.index, (place, parts), until, errors);
+        self.held.push(Held {
+            parts: parts.clone(),
+            ..held.clone()
+        });
+    }
+}

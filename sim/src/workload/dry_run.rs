@@ -1,0 +1,134 @@
+//! A client that asks for a dry run before it sends a similar request, and that lists locks.
+
+use super::operation::Doing;
+use super::{Client, Scene, ZONE};
+use crate::run::coverage::Mark;
+use bytes::Bytes;
+use tenure_core::base::ids::{Boot, NodeId, Slot};
+use tenure_core::node::input::{Ask, Query};
+use tenure_core::protocol::command::{
+    Client as Named, Command, CommandId, Convert, Operation, Validity,
+};
+use tenure_core::query::{DryRun, Listing, Page};
+
+/// The command id that a dry run has for the checkers. Its value does not matter.
+const COMMAND_ID: CommandId = CommandId {
+    node: NodeId::new(1),
+    boot: Boot::new(u64::MAX),
+    seq: 1,
+};
+
+/// The most locks in one page of a list.
+const LISTED: usize = 64;
+
+/// The log operation of a request, for the checkers.
+fn operation(ask: &Ask) -> Option<Operation> {
+    Some(match ask.clone() {
+        Ask::Acquire(acquire) => Operation::Acquire(acquire),
+        Ask::Release { proof, all } => Operation::Release {
+            key: proof.key,
+            fence: proof.fence,
+            all,
+        },
+        Ask::Transfer { proof, to } => Operation::Transfer {
+            key: proof.key,
+            fence: proof.fence,
+            to,
+        },
+        Ask::Convert(convert) => Operation::Convert(Convert {
+            fence: convert.fence,
+            parts: convert.parts,
+            wait_ms: convert.wait_ms,
+        }),
+        Ask::Complete { proof } => Operation::Complete {
+            key: proof.key,
+            fence: proof.fence,
+        },
+        Ask::Cancel { ticket } => Operation::Cancel { ticket },
+        Ask::CloseSession { session } => Operation::CloseSession { session },
+        Ask::Force(force) => Operation::Force(force),
+        Ask::Kill(kill) => Operation::Kill(kill),
+        _ => return None,
+    })
+}
+
+impl Client {
+    /// Asks for a dry run before one request in eight. Nothing is drawn for that, so the other
+    /// draws of a seed stay the same.
+    pub(super) fn asks_first(&mut self, doing: &Doing, ask: &Ask, scene: &mut Scene<'_>) {
+        if scene.draining || matches!(doing, Doing::Forge) || !self.numbers.is_multiple_of(8) {
+            return;
+        }
+        let Some(operation) = operation(ask) else {
+            return;
+        };
+        let client = self.name();
+        let command = Command {
+            validity: Validity::ALWAYS,
+            zone: ZONE,
+            principal: Bytes::new(),
+            client,
+            command_id: COMMAND_ID,
+            operation,
+        };
+        scene.checkers.history.on_asked_first(&command);
+        let ask = Box::new(ask.clone());
+        let is_stale = false;
+        let ask = Ask::Explain { ask, is_stale };
+        self.start(Doing::Explain(Box::new(command)), client, ask, scene);
+    }
+
+    /// A dry run was answered.
+    pub(super) fn foretold(
+        &mut self,
+        op: u64,
+        outcome: &DryRun,
+        (began, slot): (Slot, Slot),
+        scene: &mut Scene<'_>,
+    ) {
+        let Some(op) = self.finish(op, scene) else {
+            return;
+        };
+        let checkers = &mut *scene.checkers;
+        checkers.errors.check(
+            slot >= began,
+            "a read sees what was answered before it",
+            || format!("{outcome:?} at {slot}, answers had spoken of {began}"),
+        );
+        if let Doing::Explain(command) = &op.doing {
+            let (history, errors) = (&mut checkers.history, &mut checkers.errors);
+            history.on_foretold((slot, command), outcome, errors, scene.marks);
+        }
+    }
+
+    pub(super) fn list(&mut self, scene: &mut Scene<'_>) {
+        let limit = LISTED;
+        let listing = Listing {
+            limit,
+            ..Listing::default()
+        };
+        let ask = Ask::Read(Query::List(listing));
+        self.start(Doing::Inspect, Named::None, ask, scene);
+    }
+
+    /// A page of a list was answered. Each of its locks is checked like a single read.
+    pub(super) fn listed(
+        &mut self,
+        op: u64,
+        page: &Page,
+        slots: (Slot, Slot),
+        scene: &mut Scene<'_>,
+    ) {
+        scene.marks.sometimes(page.locks.len() > 1, Mark::Listed);
+        let keys = page.locks.iter().map(|lock| &lock.key);
+        scene.checkers.errors.check(
+            keys.is_sorted_by(|one, next| one < next),
+            "a list tells each lock once, in their order",
+            || format!("{page:?}"),
+        );
+        for lock in &page.locks {
+            self.read(lock, slots, scene);
+        }
+        self.finish(op, scene);
+    }
+}

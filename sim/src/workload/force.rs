@@ -1,0 +1,82 @@
+//! A client that, as an operator, takes locks from others and ends their sessions; and a client
+//! that loses locks that way.
+
+use super::operation::Doing;
+use super::{Client, Scene, ZONE};
+use crate::run::coverage::Mark;
+use tenure_core::base::ids::{Fence, SessionId};
+use tenure_core::node::input::Ask;
+use tenure_core::protocol::answer::Taken;
+use tenure_core::protocol::command::{Cause, Client as Named, Force, Kill};
+use tenure_core::protocol::key::Key;
+
+/// How often an operator ends the session of a grant instead of the grant.
+const KILL_PPM: u64 = 300_000;
+/// How often an operator gives the holder time, and how much at most, in milliseconds.
+const REVOKE_PPM: u64 = 500_000;
+const AFTER_MS_MAX: u64 = 20_000;
+
+impl Client {
+    /// Takes a grant that the client saw, which may have ended since, or one of its own. If the
+    /// grant belongs to a session, the client sometimes ends the session instead. Returns whether
+    /// it did.
+    pub(super) fn takes(&mut self, scene: &mut Scene<'_>) -> bool {
+        if self.knobs.force_ppm == 0 || !self.taker.chance(self.knobs.force_ppm) {
+            return false;
+        }
+        let Some((key, fence, session)) = self.any_seen() else {
+            return false;
+        };
+        let cause = Cause {
+            by: format!("client-{}", self.index),
+            reason: "for a test".to_owned(),
+        };
+        let (doing, ask) = match session.filter(|_| self.taker.chance(KILL_PPM)) {
+            Some(session) => (Doing::Kill, Ask::Kill(Kill { session, cause })),
+            None => {
+                let force = Force {
+                    key,
+                    fence,
+                    after_ms: self.after_ms(),
+                    cause,
+                };
+                (Doing::Force, Ask::Force(force))
+            }
+        };
+        let name = Named::Key(self.request_id());
+        self.start(doing, name, ask, scene);
+        true
+    }
+
+    /// The time that the holder gets; none if the operator takes the grant at once.
+    fn after_ms(&mut self) -> Option<u64> {
+        let waits = self.taker.chance(REVOKE_PPM);
+        waits.then(|| self.taker.below(AFTER_MS_MAX))
+    }
+
+    fn any_seen(&mut self) -> Option<(Key, Fence, Option<SessionId>)> {
+        let own = self.held.iter().map(|held| {
+            let proof = &held.proof;
+            (proof.key.clone(), held.fence, proof.session)
+        });
+        let all: Vec<_> = self.seen.iter().cloned().chain(own).collect();
+        let index = self.taker.index(all.len().max(1));
+        all.get(index).cloned()
+    }
+
+    /// A keep-alive tells which grants of the session operators took or revoked.
+    pub(super) fn taken_away(&mut self, taken: &[Taken], scene: &mut Scene<'_>) {
+        if let Some(session) = &mut self.session {
+            session.taken = taken.to_vec();
+        }
+        for taken in taken {
+            let is_gone = taken.remaining_ms == 0;
+            let mark = [Mark::ToldToGiveBack, Mark::ToldOfTaken][usize::from(is_gone)];
+            scene.marks.hit(mark);
+            if is_gone {
+                scene.checkers.beliefs.on_stopped(ZONE, taken.fence);
+                self.held.retain(|held| held.fence != taken.fence);
+            }
+        }
+    }
+}

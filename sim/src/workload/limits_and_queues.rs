@@ -1,0 +1,186 @@
+//! A client that sets limits and claims their permits, and that pushes items and works on them.
+//! Limits count claims and channels together, so that each waits for the other.
+
+use super::operation::{Doing, Op};
+use super::{Client, Scene};
+use crate::Nanos;
+use crate::scenario::MS;
+use bytes::Bytes;
+use tenure_core::base::ids::ItemId;
+use tenure_core::node::input::{Ask, Proof};
+use tenure_core::protocol::answer::Answer;
+use tenure_core::protocol::command::{Client as Named, Life, Mode};
+use tenure_core::protocol::key::{Key, Value};
+use tenure_core::protocol::lock_set::{Part, Parts};
+use tenure_core::query::{ChannelOrder, Group, Selector};
+
+const QUEUES: [&str; 2] = ["deploys", "mail"];
+const REPOS: [&str; 3] = ["web", "api", "db"];
+const USERS: [&str; 2] = ["ann", "bob"];
+
+/// The names of limits and overrides, with their groups and their lowest maxima. No limit that
+/// applies to a channel denies everything, because all items must get done.
+const LIMITS: [(&str, &str, u64); 6] = [
+    ("per-repo", "repo", 1),
+    ("per-repo/web", r#"repo="web""#, 1),
+    ("per-repo/ann", r#"user="ann""#, 0),
+    ("per-user", "user", 0),
+    ("per-queue", "_queue", 1),
+    ("per-queue/mail", r#"_queue="mail""#, 1),
+];
+const MAX_HIGHEST: u64 = 4;
+
+/// How long a client waits between two requests for items, at the end of a run.
+const POLL: Nanos = 300 * MS;
+/// The lease of an item at the end of a run.
+const LAST_LEASE: Life = Life::Lease { ttl_ms: 1_000 };
+
+fn channel(queue: &str, pairs: Option<&Key>) -> Key {
+    Key::channel(queue, pairs).expect("these are the names of a channel")
+}
+
+fn next_item(queue: &str, selector: Option<&Selector>, order: ChannelOrder) -> Parts {
+    Parts::next_item(queue, selector, order).expect("this is the name of a queue")
+}
+
+impl Client {
+    /// Does something with limits or work queues.
+    pub(super) fn work(&mut self, scene: &mut Scene<'_>) {
+        match self.rand.below(100) {
+            0..12 => self.change_limit(scene),
+            12..40 => self.push(scene),
+            40..70 => self.claim(Self::any_limited, scene),
+            _ => self.claim(|client| Some(client.any_item()), scene),
+        }
+    }
+
+    fn one_of<T: Copy>(&mut self, all: &[T]) -> T {
+        all[self.rand.index(all.len())]
+    }
+
+    fn change_limit(&mut self, scene: &mut Scene<'_>) {
+        let (name, group, lowest) = self.one_of(&LIMITS);
+        let name = name.to_owned();
+        let ask = if self.rand.chance(100_000) {
+            Ask::RemoveLimit { name }
+        } else {
+            let group = Group::from_text(group).expect("this is a group");
+            let max = self.rand.range(lowest, MAX_HIGHEST) as u32;
+            let max = self.rand.chance(900_000).then_some(max);
+            Ask::SetLimit { name, group, max }
+        };
+        let name = Named::Key(self.request_id());
+        self.start(Doing::Write, name, ask, scene);
+    }
+
+    /// Any repository, and a further pair with one of these values.
+    fn any_pairs(&mut self, name: &str, values: &[&str]) -> Key {
+        let pairs = [("repo", self.one_of(&REPOS)), (name, self.one_of(values))];
+        let pairs = pairs.map(|(name, value)| (name, Value::String(value.into())));
+        Key::from_pairs(&pairs).expect("these are pairs")
+    }
+
+    /// A claim for limits, sometimes with one of the locks that other claims compete for.
+    fn any_limited(&mut self) -> Option<Parts> {
+        let permits = self.one_of(&[1, 1, 1, 2]);
+        let key = self.any_pairs("user", &USERS).limited(permits).ok()?;
+        let mode = Mode::Shared;
+        let mut parts = vec![Part { key, mode }];
+        if self.rand.chance(300_000) {
+            let (key, mode) = (self.any_key(), self.one_of(&[mode, Mode::Exclusive]));
+            parts.push(Part { key, mode });
+        }
+        let is_busy = parts.iter().any(|part| self.is_busy_with(&part.key));
+        Parts::new(parts).ok().filter(|_| !is_busy)
+    }
+
+    fn any_item(&mut self) -> Parts {
+        let selector = self.rand.chance(300_000).then(|| {
+            let text = format!("repo = {:?}", self.one_of(&REPOS));
+            Selector::parse(&text).expect("this is a selector")
+        });
+        let (queue, order) = (self.one_of(&QUEUES), self.one_of(&ChannelOrder::ALL));
+        next_item(queue, selector.as_ref(), order)
+    }
+
+    fn push(&mut self, scene: &mut Scene<'_>) {
+        if self.is_closing() {
+            return;
+        }
+        let pairs = self.any_pairs("part", &["front", "back"]);
+        let is_delayed = self.rand.chance(150_000);
+        let ask = Ask::Push {
+            channel: channel(self.one_of(&QUEUES), Some(&pairs)),
+            // Each push has its own data, by which the checkers recognize it.
+            data: Bytes::from(format!("client-{}/{}", self.index, self.numbers)),
+            replace: self.rand.chance(400_000),
+            delay_ms: u64::from(is_delayed) * self.rand.log_uniform(1, 2_000),
+            priority: self.one_of(&[0, 0, 5, 9]),
+            attempts: self.one_of(&[0, 1, 2, 3]),
+            retries_last: self.rand.chance(300_000),
+        };
+        let name = self.name();
+        self.start(Doing::Write, name, ask, scene);
+    }
+
+    /// The request by which a worker ends its attempt at an item.
+    pub(super) fn reporting(&mut self, proof: Proof, is_draining: bool) -> Ask {
+        match self.rand.below(100) {
+            0..10 if !is_draining => Ask::FailAttempt { proof },
+            10..20 if !is_draining => Ask::fail_attempt(proof, Some(3), "no disk".into()),
+            20..30 if !is_draining => Ask::release(proof),
+            _ => Ask::Complete { proof },
+        }
+    }
+
+    /// At the end of a run, asks the queues in turn for what is left in them.
+    pub(super) fn empty_queues(&mut self, scene: &mut Scene<'_>) {
+        let is_claiming = |op: &Op| matches!(op.doing, Doing::Acquire(_));
+        let is_busy = self.is_closing() || self.ops.values().any(is_claiming);
+        if self.knobs.work_ppm == 0 || is_busy || scene.now < self.polls_at {
+            return;
+        }
+        self.polls_at = scene.now + POLL;
+        self.looks += 1;
+        let queue = QUEUES[self.looks as usize % QUEUES.len()];
+        let parts = next_item(queue, None, ChannelOrder::Oldest);
+        self.ask_for((parts, LAST_LEASE, false), scene);
+    }
+
+    /// A request was answered that may be about an item.
+    pub(super) fn worked(&mut self, op: &Op, answer: &Answer, scene: &mut Scene<'_>) {
+        match (answer, &op.request.ask) {
+            (Answer::Completed { .. }, Ask::Complete { proof }) => {
+                self.held.retain(|held| held.fence != proof.fence);
+                self.polls_at = 0;
+            }
+            (
+                Answer::AttemptFailed { item, retry_ms },
+                Ask::FailAttempt { proof } | Ask::ReportFailure { proof, .. },
+            ) => {
+                self.held.retain(|held| held.fence != proof.fence);
+                if retry_ms.is_none() || self.rand.chance(200_000) {
+                    self.retry_or_drop(&proof.key, *item, scene);
+                }
+            }
+            // A worker may have the item by now, or an offer for it.
+            (Answer::Pushed { item, .. }, Ask::Push { channel, .. })
+                if self.rand.chance(100_000) =>
+            {
+                self.retry_or_drop(channel, *item, scene);
+            }
+            _ => {}
+        }
+    }
+
+    fn retry_or_drop(&mut self, of: &Key, item: ItemId, scene: &mut Scene<'_>) {
+        let queue = channel(of.queue(), None);
+        let ask = if self.rand.chance(500_000) {
+            Ask::RetryItem { queue, item }
+        } else {
+            Ask::DropItem { queue, item }
+        };
+        let name = Named::Key(self.request_id());
+        self.start(Doing::Write, name, ask, scene);
+    }
+}

@@ -1,0 +1,107 @@
+//! A client that changes the capacity or the metadata of locks.
+
+use super::operation::Doing;
+use super::requests::{CAPACITY, is_by_permits};
+use super::{Client, Scene};
+use bytes::Bytes;
+use tenure_core::node::input::Ask;
+use tenure_core::protocol::command::{Client as Named, Life, Mode, Write};
+use tenure_core::protocol::key::{Key, Value};
+use tenure_core::protocol::lock_set::Parts;
+use tenure_core::protocol::tags::Tags;
+
+fn taints() -> Tags {
+    Tags::of(&[("night", Value::U8(1))]).expect("one pair is a set of pairs")
+}
+
+impl Client {
+    /// Changes the capacity of a lock that is shared by permits, mostly back to the usual one.
+    pub(super) fn resize(&mut self, scene: &mut Scene<'_>) {
+        let index = self.rand.index(self.keys.len());
+        if !is_by_permits(index) {
+            return;
+        }
+        let usual = self.rand.chance(600_000);
+        let capacity = if usual {
+            CAPACITY
+        } else {
+            self.rand.range(1, 6) as u32
+        };
+        let key = self.keys[index].clone();
+        let name = Named::Key(self.request_id());
+        self.start(Doing::Write, name, Ask::Resize { key, capacity }, scene);
+    }
+
+    /// Writes metadata on a lock, as its holder if the client holds it. Every other write is
+    /// conditional on the version that the client saw. Nothing is drawn for that, as for all reads.
+    pub(super) fn write(&mut self, key: Key, scene: &mut Scene<'_>) {
+        if (self.looks / 5) % 3 == 2 {
+            return self.pass_gate(key, scene);
+        }
+        let is_mine = |held: &&super::Held| held.proof.key == key && !held.releasing;
+        let proof = self
+            .held
+            .iter()
+            .find(is_mine)
+            .map(|held| held.proof.clone());
+        let seen = self.cards.get(&key).copied();
+        let turn = self.looks / 5;
+        let write = Write {
+            key,
+            fence: None,
+            expect: seen.filter(|_| turn.is_multiple_of(2)),
+            value: Some(Bytes::from(format!(
+                "client-{}: {}",
+                self.index, self.looks
+            ))),
+            labels: None,
+            // The next write by any client removes the taint.
+            taints: Some(if turn % 4 == 3 { taints() } else { Tags::NONE }),
+        };
+        let name = match proof {
+            // A write with the proof of a session's grant belongs to that session.
+            Some(_) => self.name(),
+            None => Named::Key(self.request_id()),
+        };
+        let write = Box::new(write);
+        self.start(Doing::Write, name, Ask::Write { write, proof }, scene);
+    }
+
+    /// Raises the lowest fence that a lock accepts to that of its holder, or to an old fence, as a
+    /// former holder that does not know better. Sometimes an operator removes the limit.
+    fn pass_gate(&mut self, key: Key, scene: &mut Scene<'_>) {
+        let is_mine = |held: &&super::Held| held.parts.of(&key).is_some();
+        let held = self.held.iter().find(is_mine).map(|held| held.fence);
+        let seen = self.seen.iter().find(|(seen, ..)| *seen == key);
+        let fence = held.or(seen.map(|(_, fence, _)| *fence));
+        let fence = fence.filter(|_| !(self.looks / 15).is_multiple_of(8));
+        let name = Named::Key(self.request_id());
+        self.start(Doing::Write, name, Ask::Pass { key, fence }, scene);
+    }
+
+    /// The taints that the client tolerates. Half of the clients tolerate all.
+    pub(super) fn tolerated(&self) -> Tags {
+        if self.index.is_multiple_of(2) {
+            taints()
+        } else {
+            Tags::NONE
+        }
+    }
+
+    /// One client in three accepts any one of the locks that it names.
+    pub(super) fn any_of(&self, parts: &Parts, reentrant: bool) -> Option<u8> {
+        let by_permits = |mode| matches!(mode, Mode::Permits { .. });
+        let is_plain = !reentrant && !parts.iter().any(|part| by_permits(part.mode));
+        let has_choice = parts.count() > 1 && parts.indirect().is_none();
+        let is_content = self.index % 3 == 1 && is_plain && has_choice;
+        is_content.then_some((self.acked % 4) as u8)
+    }
+
+    /// The life of a static lock. Every other one has an end.
+    pub(super) const fn for_long(&self, lease: Life) -> Life {
+        match lease {
+            Life::Lease { ttl_ms } if self.acked.is_multiple_of(2) => Life::Fixed { ms: ttl_ms },
+            _ => Life::Static,
+        }
+    }
+}

@@ -1,0 +1,105 @@
+//! One operation of a client, with all its attempts.
+
+use super::convert::Change;
+use super::{Scene, ZONE};
+use crate::Nanos;
+use tenure_core::base::ids::{Fence, Slot, TicketId};
+use tenure_core::node::input::Request;
+use tenure_core::protocol::command::{Acquire, Command};
+use tenure_core::protocol::key::Key;
+use tenure_core::query::EventQuery;
+
+/// The kind of an operation.
+#[derive(Clone, Debug)]
+pub(super) enum Doing {
+    Open,
+    KeepAlive,
+    Close,
+    Resume,
+    Acquire(Acquire),
+    Release {
+        fence: Fence,
+    },
+    Transfer {
+        fence: Fence,
+    },
+    Renew {
+        fence: Fence,
+    },
+    Convert(Box<Change>),
+    Cancel,
+    /// A change of a lock's data or capacity, of a limit, or of a queue's items.
+    Write,
+    Inspect,
+    Verify {
+        /// Until when the client believed in the grant when it asked; zero if it did not.
+        until: u64,
+    },
+    Place,
+    /// The query of the lock history.
+    Watch(EventQuery),
+    /// The command of the dry run.
+    Explain(Box<Command>),
+    /// A conversion to the modes that the client has already.
+    Keep,
+    Forge,
+    Force,
+    Kill,
+    Configure,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Op {
+    pub(super) doing: Doing,
+    pub(super) request: Request,
+    /// True time of the first attempt, for the checkers.
+    pub(super) began: Nanos,
+    /// The highest position of the log in any answer before the first attempt.
+    pub(super) told: Slot,
+    /// The client's clock at the first attempt, from which deadlines count.
+    pub(super) first_sent: u64,
+    pub(super) sent: usize,
+    pub(super) ticket: Option<TicketId>,
+    /// The position of the log at which the claim was queued.
+    pub(super) queued: Slot,
+    pub(super) cancelling: bool,
+    /// Whether the client disconnected and sent the request again.
+    pub(super) left: bool,
+}
+
+/// One attempt, at one server.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Attempt {
+    pub(super) op: u64,
+    pub(super) server: usize,
+    /// The highest position of the log in any answer before this attempt.
+    pub(super) told: Slot,
+}
+
+impl Doing {
+    /// Whether the operation changes nothing, so that a retry is safe.
+    pub(super) const fn is_read(&self) -> bool {
+        matches!(
+            self,
+            Self::Inspect | Self::Verify { .. } | Self::Place | Self::Watch(_) | Self::Explain(_)
+        )
+    }
+
+    /// Whether the operation claims or converts this lock.
+    pub(super) fn is_for(&self, key: &Key) -> bool {
+        match self {
+            Self::Acquire(acquire) => acquire.parts.of(key).is_some(),
+            Self::Convert(change) => change.keys().of(key).is_some(),
+            _ => false,
+        }
+    }
+}
+
+impl Op {
+    /// The client gives up the operation, and no longer believes in a grant that it was converting.
+    pub(super) fn stop_believing(&self, scene: &mut Scene<'_>) {
+        if let Doing::Convert(change) = &self.doing {
+            scene.checkers.beliefs.on_stopped(ZONE, change.fence());
+        }
+    }
+}

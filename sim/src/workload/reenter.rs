@@ -1,0 +1,127 @@
+//! A client that claims again what it holds or already asks for.
+
+use super::operation::{Doing, Op};
+use super::{Client, Scene};
+use tenure_core::base::ids::Fence;
+use tenure_core::node::input::Token;
+use tenure_core::protocol::answer::Grant;
+use tenure_core::protocol::command::{Acquire, Life, Mode};
+use tenure_core::protocol::key::KeyKind;
+use tenure_core::protocol::lock_set::{Part, Parts};
+
+/// The most re-entrant claims that a client has in progress when it sends a further one.
+const ENTERING_MAX: usize = 4;
+
+/// The claim of an operation, if it is re-entrant.
+fn entering(op: &Op) -> Option<&Acquire> {
+    match &op.doing {
+        Doing::Acquire(acquire) if acquire.reentrant => Some(acquire),
+        _ => None,
+    }
+}
+
+fn meets(one: &Parts, other: &Parts) -> bool {
+    one.iter().any(|part| other.of(&part.key).is_some())
+}
+
+impl Client {
+    /// Claims again the locks of a re-entrant grant or claim, mostly in the same modes, and
+    /// sometimes in weaker or stronger ones. Returns whether it did.
+    pub(super) fn enters_again(&mut self, scene: &mut Scene<'_>) -> bool {
+        if self.knobs.reenter_ppm == 0 || !self.rand.chance(self.knobs.reenter_ppm) {
+            return false;
+        }
+        let is_open = |held: &&super::Held| held.entries > 0 && !held.releasing && !held.forgotten;
+        let held = self.held.iter().filter(is_open).map(|held| &held.parts);
+        let asked = self.ops.values().filter_map(entering);
+        let under_way = asked.clone().count();
+        let all: Vec<Parts> = held
+            .chain(asked.map(|acquire| &acquire.parts))
+            .cloned()
+            .collect();
+        let closing = self.session.as_ref().is_none_or(|session| session.closing);
+        if closing || all.is_empty() || under_way >= ENTERING_MAX {
+            return false;
+        }
+        let parts = all[self.rand.index(all.len())].clone();
+        if let Some(parts) = self.varied(&parts) {
+            self.ask_for((parts, Life::Session, true), scene);
+        }
+        true
+    }
+
+    fn varied(&mut self, parts: &Parts) -> Option<Parts> {
+        const OTHERS: [Mode; 4] = [
+            Mode::Exclusive,
+            Mode::Shared,
+            Mode::ConcurrentWrite,
+            Mode::Null,
+        ];
+        let mut varied: Vec<Part> = parts.iter().cloned().collect();
+        if self.rand.chance(200_000) {
+            varied.truncate(1);
+        }
+        if self.rand.chance(200_000) {
+            let index = self.rand.index(varied.len());
+            varied[index].mode = OTHERS[self.rand.index(OTHERS.len())];
+        }
+        if self.rand.chance(100_000) {
+            let key = self.keys[self.rand.index(self.keys.len())].clone();
+            if parts.of(&key).is_none() && !self.is_busy_with(&key) {
+                let mode = Mode::Shared;
+                varied.push(Part { key, mode });
+            }
+        }
+        Parts::new(varied).ok()
+    }
+
+    /// Whether this is the first answer with this grant. Several claims may enter the same one.
+    pub(super) fn is_first_entry(&mut self, grant: &Grant) -> bool {
+        grant.entered == 0 || self.told.insert(grant.fence)
+    }
+
+    /// Whether a claim is in progress that may enter this grant.
+    pub(super) fn is_entering(&self, fence: Fence) -> bool {
+        let held = self.held.iter().find(|held| held.fence == fence);
+        let held = held.filter(|held| held.entries > 0);
+        let mut ops = self.ops.values().filter_map(entering);
+        held.is_some_and(|held| ops.any(|acquire| meets(&acquire.parts, &held.parts)))
+    }
+
+    /// A claim got a new grant, or entered an existing one.
+    pub(super) fn taken(
+        &mut self,
+        grant: &Grant,
+        token: Token,
+        first_sent: u64,
+        scene: &mut Scene<'_>,
+    ) {
+        let fence = grant.fence;
+        let Some(held) = self.held.iter_mut().find(|held| held.fence == fence) else {
+            self.hold(grant, token, first_sent, scene);
+            if scene.draining && grant.key().kind() == KeyKind::Channel {
+                self.let_go(fence, scene); // other items wait
+            }
+            return;
+        };
+        if held.entries > 0 {
+            held.entries += 1;
+            self.let_go_later(fence, scene);
+        }
+    }
+
+    /// The operation, dated back to the first claim that may have made the grant. If the grant was
+    /// entered before, a claim that is over may have made it at any earlier time.
+    pub(super) fn since_first_asked(&self, op: &Op, grant: &Grant) -> Op {
+        let asked = self.ops.values().filter(|other| {
+            let entering = entering(other);
+            grant.entered > 0 && entering.is_some_and(|other| meets(&other.parts, &grant.parts))
+        });
+        let began = asked.map(|other| other.began).min();
+        let began = began.map_or(op.began, |began| began.min(op.began));
+        Op {
+            began: if grant.entered > 1 { 0 } else { began },
+            ..op.clone()
+        }
+    }
+}

@@ -1,0 +1,78 @@
+//! A client that renews its leases, with the same time to live or another one.
+
+use super::operation::Doing;
+use super::{Act, Client, Held, Scene, Why, ZONE, belief_ns};
+use crate::run::coverage::Mark;
+use tenure_core::base::ids::{Fence, Slot};
+use tenure_core::node::input::Ask;
+use tenure_core::protocol::command::Life;
+
+impl Client {
+    pub(super) fn renew(&mut self, fence: Fence, scene: &mut Scene<'_>) {
+        let Some(held) = self.held.iter().find(|held| held.fence == fence) else {
+            return self.renew_converted(fence, scene);
+        };
+        if held.releasing || held.forgotten {
+            return;
+        }
+        let Life::Lease { ttl_ms } = held.life else {
+            return;
+        };
+        let proof = held.proof.clone();
+        let other = self.another_ttl(fence, ttl_ms, scene);
+        // Each attempt has its own number (rule 15).
+        let name = self.name();
+        let ask = Ask::Renew {
+            proof,
+            ttl_ms: other,
+        };
+        self.start(Doing::Renew { fence }, name, ask, scene);
+        let ttl_ms = other.unwrap_or(ttl_ms);
+        scene.acts.push(Act::Wake {
+            at: scene.now + ttl_ms * 1_000_000 / 3,
+            why: Why::Renew { fence },
+        });
+    }
+
+    /// A renewal that was sent at `sent` was answered.
+    pub(super) fn renewed(
+        &mut self,
+        (fence, ttl_ms, number): (Fence, u64, Option<u32>),
+        (sent, slot): (u64, Slot),
+        scene: &mut Scene<'_>,
+    ) {
+        scene.marks.hit(Mark::Renewed);
+        let Some(held) = self.held.iter_mut().find(|held| held.fence == fence) else {
+            return;
+        };
+        held.renewal = held.renewal.max(number.unwrap_or(0));
+        if held.ttl_asked <= sent {
+            let until = sent.saturating_add(belief_ns(ttl_ms));
+            self.extend(fence, (until, slot), scene);
+        }
+    }
+
+    /// A new time to live. A shorter one may take effect as soon as the client asks, so the client
+    /// believes in the grant no longer than that.
+    fn another_ttl(&mut self, fence: Fence, had_ms: u64, scene: &mut Scene<'_>) -> Option<u64> {
+        if self.knobs.renew_ppm == 0 || !self.rand.chance(self.knobs.renew_ppm) {
+            return None;
+        }
+        let (low, high) = self.knobs.ttl_ms;
+        let ttl_ms = self.rand.log_uniform(low, high);
+        let mark = [Mark::RenewedForLonger, Mark::RenewedForLess][usize::from(ttl_ms < had_ms)];
+        scene.marks.hit(mark);
+        let local = self.local(scene.now);
+        let until = local.saturating_add(belief_ns(ttl_ms));
+        let until_true = self.believed(scene, until);
+        let is_it = |held: &&mut Held| held.fence == fence;
+        if let Some(held) = self.held.iter_mut().find(is_it) {
+            held.life = Life::Lease { ttl_ms };
+            held.until = held.until.min(until);
+            held.ttl_asked = local;
+        }
+        let beliefs = &mut scene.checkers.beliefs;
+        beliefs.on_shortened((ZONE, fence), until_true);
+        Some(ttl_ms)
+    }
+}

@@ -1,0 +1,579 @@
+//! What a client decides to do, and how it sends requests.
+
+use super::operation::{Attempt, Doing, Op};
+use super::{Act, Client, Kind, Scene, Why, ZONE};
+use crate::Nanos;
+use crate::run::coverage::Mark;
+use crate::server::{SITES, site};
+use bytes::Bytes;
+use std::collections::BTreeSet;
+use tenure_core::base::ids::{Fence, Slot, Tag, TraceId};
+use tenure_core::base::limits::GRACE_MS_MIN;
+use tenure_core::config::{Change, Policy, Principal};
+use tenure_core::node::input::{Admin, Ask, Proof, Query, Request, Timing, Token, Verify};
+use tenure_core::protocol::command::{Acquire, Client as Named, Configure, Life, Mode};
+use tenure_core::protocol::key::{Key, KeyKind};
+use tenure_core::protocol::lock_set::{Part, Parts};
+
+/// The most claims that a client has in progress.
+const CLAIMS_MAX: usize = 2;
+/// The usual capacity of a lock that is shared by permits.
+pub(super) const CAPACITY: u32 = 3;
+
+/// Whether the `index`-th lock is mostly shared by permits.
+pub(super) const fn is_by_permits(index: usize) -> bool {
+    index % 4 == 3
+}
+
+/// The most requests that a client has in progress.
+const OPS_MAX: usize = 8;
+/// The longest time after which a client retries.
+const PATIENCE_MAX: Nanos = 3_000_000_000;
+
+impl Client {
+    pub(super) fn decide(&mut self, scene: &mut Scene<'_>) {
+        if scene.draining {
+            self.wind_up(scene);
+            self.empty_queues(scene);
+            let at = scene.now + self.rand.exponential(self.knobs.think);
+            scene.acts.push(Act::Wake {
+                at,
+                why: Why::Decide,
+            });
+            return;
+        }
+        if scene.now < self.dead_until {
+            return;
+        }
+        if self.rand.chance(self.knobs.crash_ppm) {
+            self.crash(scene);
+            return;
+        }
+        if self.ops.len() >= OPS_MAX {
+            return; // more requests would only overload the servers
+        }
+        if self.operator.chance(3_000) {
+            self.configure(scene);
+            return;
+        }
+        if self.takes(scene) || self.converts(scene) {
+            return;
+        }
+        if self.kind == Kind::Session && self.session.is_none() {
+            self.open(scene);
+            return;
+        }
+        if self.rand.chance(self.knobs.work_ppm) {
+            self.work(scene);
+        } else if self.rand.chance(self.knobs.read_ppm) {
+            self.look(scene);
+        } else if self.rand.chance(self.knobs.forge_ppm) {
+            self.forge(scene);
+        } else if self.rand.chance(20_000) {
+            self.leave_a_queue(scene);
+        } else if self.rand.chance(5_000) {
+            self.close(scene);
+        } else if self.rand.chance(10_000) {
+            self.resume(scene);
+        } else if self.knobs.modes_ppm > 0 && self.rand.chance(15_000) {
+            self.resize(scene);
+        } else if !self.enters_again(scene) {
+            self.claim(Self::any_parts, scene);
+        }
+    }
+
+    /// Reads a lock. Every other time it verifies a grant that it knows of, if there is one.
+    /// Nothing is drawn for that, so the other draws of a seed stay the same.
+    fn look(&mut self, scene: &mut Scene<'_>) {
+        let key = self.any_key();
+        self.looks += 1;
+        if self.looks.is_multiple_of(3) {
+            return self.watch(key, scene);
+        }
+        if self.looks.is_multiple_of(5) {
+            return self.write(key, scene);
+        }
+        if self.looks.is_multiple_of(7) {
+            return self.list(scene);
+        }
+        let name = Named::None;
+        if self.looks.is_multiple_of(2) {
+            let is_held = |held: &&super::Held| held.parts.of(&key).is_some() && !held.releasing;
+            if let Some(held) = self.held.iter().find(is_held) {
+                let verify = Verify::from(held.proof.clone());
+                let doing = Doing::Verify { until: held.until };
+                return self.start(doing, name, Ask::Read(Query::Verify(verify)), scene);
+            }
+            let index = self.seen.iter().position(|(seen, ..)| *seen == key);
+            if let Some(index) = index {
+                let (key, fence, session) = self.seen.swap_remove(index);
+                let forged = self.looks.is_multiple_of(4);
+                let verify = Verify {
+                    token: forged.then_some(Token([0xf0; 32])),
+                    session,
+                    ..Verify::fence(key, fence)
+                };
+                let doing = if forged {
+                    Doing::Forge
+                } else {
+                    Doing::Verify { until: 0 }
+                };
+                return self.start(doing, name, Ask::Read(Query::Verify(verify)), scene);
+            }
+        }
+        self.start(
+            Doing::Inspect,
+            name,
+            Ask::Read(Query::Inspect { key }),
+            scene,
+        );
+    }
+
+    /// Changes the shared configuration, based on the version that the client saw last.
+    fn configure(&mut self, scene: &mut Scene<'_>) {
+        let policy = Policy {
+            members_min: 0,
+            leader_location: site(self.operator.index(SITES)),
+        };
+        let configure = Configure {
+            expect: self.config_seen,
+            by: format!("client-{}", self.index),
+            change: Change::Policy(policy),
+        };
+        let name = Named::Key(self.request_id());
+        let ask = Ask::Admin(Admin::Configure(configure));
+        self.start(Doing::Configure, name, ask, scene);
+    }
+
+    pub(super) fn any_key(&mut self) -> Key {
+        let index = self.rand.index(self.keys.len());
+        self.keys[index].clone()
+    }
+
+    /// Releases all locks and leaves all queues.
+    fn wind_up(&mut self, scene: &mut Scene<'_>) {
+        let fences: Vec<Fence> = self.held.iter().map(|held| held.fence).collect();
+        for fence in fences {
+            self.let_go(fence, scene);
+        }
+        self.leave_a_queue(scene);
+        if self.held.is_empty() && self.ops.is_empty() {
+            self.close(scene);
+        }
+    }
+
+    fn open(&mut self, scene: &mut Scene<'_>) {
+        if self.ops.values().any(|op| matches!(op.doing, Doing::Open)) {
+            return;
+        }
+        let identifier = if self.rand.chance(500_000) {
+            Bytes::from(format!("client-{}", self.index))
+        } else {
+            Bytes::new()
+        };
+        let (low, high) = self.knobs.ttl_ms;
+        let ttl_ms = self.rand.log_uniform(low, high);
+        let name = Named::Key(self.request_id());
+        self.start(
+            Doing::Open,
+            name,
+            Ask::OpenSession {
+                ttl_ms,
+                identifier,
+                // Half of the clients tell their session that they send one request at a time.
+                threads: self.index % 2 == 1,
+                grace_ms: self.grace_ms(),
+            },
+            scene,
+        );
+    }
+
+    /// The grace period of sessions that end with their connection. One client in three has such a
+    /// session.
+    pub(super) fn grace_ms(&self) -> Option<u64> {
+        self.index.is_multiple_of(3).then_some(GRACE_MS_MIN)
+    }
+
+    fn close(&mut self, scene: &mut Scene<'_>) {
+        let Some(session) = &mut self.session else {
+            return;
+        };
+        if session.closing {
+            return;
+        }
+        session.closing = true;
+        let session = session.id;
+        for held in self.held.iter().filter(|held| held.life == Life::Session) {
+            scene.checkers.beliefs.on_stopped(ZONE, held.fence);
+        }
+        self.held.retain(|held| held.life != Life::Session);
+        self.stop_converting(scene);
+        let name = Named::Key(self.request_id());
+        self.start(Doing::Close, name, Ask::CloseSession { session }, scene);
+    }
+
+    fn resume(&mut self, scene: &mut Scene<'_>) {
+        if let Some(session) = &self.session
+            && let Some(secret) = session.secret
+        {
+            let session = session.id;
+            self.start(
+                Doing::Resume,
+                Named::None,
+                Ask::Resume { session, secret },
+                scene,
+            );
+        }
+    }
+
+    pub(super) fn keep_alive(&mut self, scene: &mut Scene<'_>) {
+        let Some(session) = &self.session else {
+            return;
+        };
+        if session.closing {
+            return;
+        }
+        let pause = session.ttl_ms * 1_000_000 / 4;
+        let session = session.id;
+        self.start(
+            Doing::KeepAlive,
+            Named::None,
+            Ask::KeepAlive { session },
+            scene,
+        );
+        let at = scene.now + pause;
+        scene.acts.push(Act::Wake {
+            at,
+            why: Why::KeepAlive,
+        });
+    }
+
+    /// Claims the locks that `choose` draws, unless the client has enough claims.
+    pub(super) fn claim(&mut self, choose: fn(&mut Self) -> Option<Parts>, scene: &mut Scene<'_>) {
+        let wants = |op: &Op| matches!(op.doing, Doing::Acquire(_));
+        if self.is_closing() || self.ops.values().filter(|op| wants(op)).count() >= CLAIMS_MAX {
+            return;
+        }
+        let Some(parts) = choose(self) else {
+            return;
+        };
+        // The static grant of a client that crashed would fill a limit for ever.
+        let is_direct = parts.indirect().is_none();
+        let (low, high) = self.knobs.ttl_ms;
+        let lease = Life::Lease {
+            ttl_ms: self.rand.log_uniform(low, high),
+        };
+        let life = match self.kind {
+            Kind::Session if self.rand.chance(700_000) => Life::Session,
+            Kind::Keyed if is_direct && self.rand.chance(150_000) => self.for_long(lease),
+            Kind::Session | Kind::Keyed | Kind::Anonymous => lease,
+        };
+        let by_permits = parts
+            .iter()
+            .any(|part| matches!(part.mode, Mode::Permits { .. }));
+        let reentrant = self.knobs.reenter_ppm > 0
+            && life == Life::Session
+            && is_direct
+            && !by_permits
+            && self.rand.chance(500_000);
+        self.ask_for((parts, life, reentrant), scene);
+        let may_vanish = life == Life::Static && self.knobs.vanish_ppm > 0;
+        if may_vanish && self.rand.chance(self.knobs.vanish_ppm) {
+            self.crash(scene);
+        }
+    }
+
+    pub(super) fn ask_for(&mut self, claim: (Parts, Life, bool), scene: &mut Scene<'_>) {
+        let (parts, life, reentrant) = claim;
+        let waits = !scene.draining && self.rand.chance(self.knobs.wait_ppm);
+        let any = self.any_of(&parts, reentrant);
+        let acquire = Acquire {
+            parts,
+            life,
+            reentrant,
+            wait_ms: if waits {
+                self.rand.log_uniform(100, 5_000)
+            } else {
+                0
+            },
+            // Each claim has its own holder name, by which the checkers recognize it.
+            holder: Bytes::from(format!("client-{}/{}", self.index, self.numbers)),
+            delay_ms: self.any_delay(),
+            priority: self.priority(),
+            tolerates: self.tolerated(),
+            any,
+        };
+        let name = self.name();
+        self.start(
+            Doing::Acquire(acquire.clone()),
+            name,
+            Ask::Acquire(acquire),
+            scene,
+        );
+    }
+
+    /// One client in four has a priority, which changes over time. Nothing is drawn for that, so
+    /// the other draws of a seed stay the same.
+    fn priority(&self) -> u8 {
+        if self.index % 4 == 2 {
+            (self.acked % 10) as u8
+        } else {
+            0
+        }
+    }
+
+    fn any_delay(&mut self) -> u64 {
+        if self.loser.chance(self.knobs.delay_ppm) {
+            self.loser.log_uniform(1, 3_000)
+        } else {
+            0
+        }
+    }
+
+    /// One or several keys, none of which the client holds or asks for.
+    fn any_parts(&mut self) -> Option<Parts> {
+        let many = self.rand.chance(self.knobs.many_ppm);
+        let count = if many { self.rand.range(2, 3) } else { 1 };
+        let mut parts: Vec<Part> = Vec::new();
+        for _ in 0..count {
+            let index = self.rand.index(self.keys.len());
+            let (key, mode) = (self.keys[index].clone(), self.any_mode(index));
+            if parts.iter().all(|part| part.key != key) && !self.is_busy_with(&key) {
+                parts.push(Part { key, mode });
+            }
+        }
+        Parts::new(parts).ok()
+    }
+
+    fn any_mode(&mut self, index: usize) -> Mode {
+        const ADVANCED: [Mode; 4] = [
+            Mode::Null,
+            Mode::ConcurrentRead,
+            Mode::ConcurrentWrite,
+            Mode::ProtectedWrite,
+        ];
+        let is_odd = self.rand.chance(20_000);
+        if self.knobs.modes_ppm > 0 && is_by_permits(index) != is_odd {
+            let capacity = if self.rand.chance(50_000) {
+                4
+            } else {
+                CAPACITY
+            };
+            let n = self.rand.range(1, 3) as u32;
+            return Mode::Permits { n, capacity };
+        }
+        if self.rand.chance(self.knobs.modes_ppm) {
+            return ADVANCED[self.rand.index(ADVANCED.len())];
+        }
+        if self.rand.chance(self.knobs.shared_ppm) {
+            Mode::Shared
+        } else {
+            Mode::Exclusive
+        }
+    }
+
+    pub(super) fn is_busy_with(&self, key: &Key) -> bool {
+        let mut held = self.held.iter();
+        let mut ops = self.ops.values();
+        held.any(|held| held.parts.of(key).is_some()) || ops.any(|op| op.doing.is_for(key))
+    }
+
+    fn leave_a_queue(&mut self, scene: &mut Scene<'_>) {
+        let waiting = self
+            .ops
+            .iter()
+            .find(|(_, op)| op.ticket.is_some() && !op.cancelling);
+        let Some((&id, op)) = waiting else {
+            return;
+        };
+        let Some(ticket) = op.ticket else { return };
+        if let Some(op) = self.ops.get_mut(&id) {
+            op.cancelling = true;
+        }
+        let name = self.name();
+        self.start(Doing::Cancel, name, Ask::Cancel { ticket }, scene);
+    }
+
+    /// Sends a request with a forged proof.
+    fn forge(&mut self, scene: &mut Scene<'_>) {
+        if self.seen.is_empty() {
+            return;
+        }
+        let index = self.rand.index(self.seen.len());
+        let (key, fence, session) = self.seen.swap_remove(index);
+        let token = Token([self.rand.any() as u8; 32]);
+        let proof = Proof {
+            key,
+            fence,
+            session,
+            token,
+            bound: None,
+        };
+        scene.marks.hit(Mark::Forged);
+        let name = Named::Key(self.request_id());
+        let ask = if self.rand.chance(500_000) {
+            Ask::release(proof)
+        } else {
+            let ttl_ms = None;
+            Ask::Renew { proof, ttl_ms }
+        };
+        self.start(Doing::Forge, name, ask, scene);
+    }
+
+    /// Releases a lock. The client stops believing in it as soon as it sends the release. It leaves
+    /// a re-entrant grant as often as it entered it.
+    pub(super) fn let_go(&mut self, fence: Fence, scene: &mut Scene<'_>) {
+        if self.is_entering(fence) || self.is_converting(fence) {
+            self.let_go_later(fence, scene);
+            return;
+        }
+        let at_once = self.knobs.reenter_ppm > 0 && self.rand.chance(200_000);
+        let draining = scene.draining;
+        let Some(held) = self.held.iter_mut().find(|held| held.fence == fence) else {
+            return;
+        };
+        if held.releasing || (held.forgotten && !draining) {
+            return;
+        }
+        let proof = held.proof.clone();
+        let all = held.entries > 1 && at_once;
+        if held.entries > 1 && !all {
+            held.entries -= 1;
+            let checkers = &mut scene.checkers;
+            checkers.history.on_release_asked(scene.now, ZONE, fence);
+            let name = self.name();
+            self.start(Doing::Release { fence }, name, Ask::release(proof), scene);
+            return;
+        }
+        scene.marks.sometimes(all, Mark::LeftAtOnce);
+        held.releasing = true;
+        held.forgotten = false;
+        scene.checkers.beliefs.on_stopped(ZONE, fence);
+        scene
+            .checkers
+            .history
+            .on_release_asked(scene.now, ZONE, fence);
+        let parts = held.parts.clone();
+        for part in parts.iter() {
+            let calls = &mut scene.checkers.calls;
+            calls.on_release(self.index, &part.key, scene.now, fence);
+        }
+        let name = self.name();
+        let (doing, ask) = match proof.key.kind() {
+            KeyKind::Channel => (Doing::Release { fence }, self.reporting(proof, draining)),
+            _ => self.giving((fence, &parts), proof, all),
+        };
+        self.start(doing, name, ask, scene);
+    }
+
+    pub(super) fn start(&mut self, doing: Doing, client: Named, ask: Ask, scene: &mut Scene<'_>) {
+        self.asks_first(&doing, &ask, scene);
+        let id = self.number();
+        let first_sent = self.local(scene.now);
+        let principal = match &ask {
+            Ask::Admin(_) => Principal::Local,
+            _ => self.principal,
+        };
+        let request = Request {
+            zone: ZONE,
+            principal,
+            on_behalf_of: None,
+            client,
+            trace: TraceId::default(),
+            from: None,
+            claimant: None,
+            timing: Timing::default(),
+            ask,
+        };
+        let op = Op {
+            doing,
+            request,
+            began: scene.now,
+            told: scene.checkers.history.reads.answered,
+            first_sent,
+            sent: 0,
+            ticket: None,
+            queued: Slot::new(0),
+            cancelling: false,
+            left: false,
+        };
+        self.ops.insert(id, op);
+        self.send(id, scene);
+        if client != Named::None && self.rand.chance(self.knobs.duplicate_ppm) {
+            scene.marks.hit(Mark::ClientDuplicate);
+            self.home = self.rand.index(scene.servers);
+            self.send(id, scene);
+        }
+    }
+
+    pub(super) fn send(&mut self, id: u64, scene: &mut Scene<'_>) {
+        let request = self.number();
+        let tag = Tag {
+            conn: self.conn(),
+            request,
+        };
+        let (server, patience) = (self.home, self.rand.exponential(self.knobs.patience));
+        let Some(timing) = self.ops.get(&id).map(|op| self.timing(op)) else {
+            return;
+        };
+        let Some(op) = self.ops.get_mut(&id) else {
+            return;
+        };
+        op.sent += 1;
+        let waits = op.ticket.is_some();
+        let pause = self.knobs.patience / 2 + patience * if waits { 4 } else { 1 };
+        // Retries are spread, because a small queue would refuse the same ones each time.
+        let most = PATIENCE_MAX - self.rand.range(0, PATIENCE_MAX / 2);
+        let pause = pause.min(most);
+        let attempts = op.sent;
+        op.request.timing = timing;
+        scene.acts.push(Act::Ask {
+            server,
+            tag,
+            request: Box::new(op.request.clone()),
+        });
+        scene.acts.push(Act::Wake {
+            at: scene.now + pause,
+            why: Why::Retry { op: id, attempts },
+        });
+        let told = scene.checkers.history.reads.answered;
+        self.attempts.insert(
+            request,
+            Attempt {
+                op: id,
+                server,
+                told,
+            },
+        );
+        if self.rand.chance(self.knobs.hang_up_ppm) {
+            self.hang_up_soon(request, pause, scene);
+        }
+    }
+
+    /// No answer came in time.
+    pub(super) fn retry(&mut self, id: u64, attempts: usize, scene: &mut Scene<'_>) {
+        let Some(op) = self.ops.get(&id) else {
+            return;
+        };
+        if op.sent != attempts {
+            return;
+        }
+        let named = op.request.client != Named::None;
+        let read = op.doing.is_read();
+        // Each renewal has a new number (rule 15), and the next one comes anyway.
+        let named = named && !matches!(op.doing, Doing::Renew { .. });
+        self.home = self.rand.index(scene.servers);
+        if named || read {
+            scene.marks.hit(Mark::ClientRetry);
+            self.send(id, scene);
+            let attempts = self.attempts.values().filter(|attempt| attempt.op == id);
+            let asked: BTreeSet<usize> = attempts.map(|attempt| attempt.server).collect();
+            let is_everywhere = scene.servers > 1 && asked.len() == scene.servers;
+            scene.marks.sometimes(is_everywhere, Mark::AskedEverywhere);
+            return;
+        }
+        // A request without a name can't be retried. The client disconnects, and never learns the
+        // result.
+        self.forget(id, scene);
+    }
+}

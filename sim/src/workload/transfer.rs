@@ -1,0 +1,53 @@
+//! A client that transfers a lock to a waiter that it saw.
+
+use super::operation::Doing;
+use super::{Client, Scene};
+use tenure_core::base::ids::{Fence, TicketId};
+use tenure_core::node::input::{Ask, Proof};
+use tenure_core::protocol::lock_set::Parts;
+use tenure_core::query::LockView;
+
+/// The most waiters that a client remembers.
+const WAITING_SEEN_MAX: usize = 8;
+
+impl Client {
+    /// Remembers the last waiter of a lock, because a transfer to it passes all others.
+    pub(super) fn note_waiting(&mut self, view: &LockView) {
+        self.waiting.retain(|(key, _)| *key != view.key);
+        if let Some(last) = view.waiters.last()
+            && self.waiting.len() < WAITING_SEEN_MAX
+        {
+            self.waiting.push((view.key.clone(), last.ticket));
+        }
+    }
+
+    /// A known waiter for one of these locks. It is tried only once.
+    fn next_for(&mut self, parts: &Parts) -> Option<TicketId> {
+        let mut waiting = self.waiting.iter();
+        let at = waiting.position(|(key, _)| parts.of(key).is_some())?;
+        Some(self.waiting.swap_remove(at).1)
+    }
+
+    /// The request by which the client gives up a lock. A transfer of a grant that was entered
+    /// several times is refused.
+    pub(super) fn giving(
+        &mut self,
+        (fence, parts): (Fence, &Parts),
+        proof: Proof,
+        all: bool,
+    ) -> (Doing, Ask) {
+        match self.next_for(parts) {
+            Some(to) => (Doing::Transfer { fence }, Ask::Transfer { proof, to }),
+            None => (Doing::Release { fence }, Ask::Release { proof, all }),
+        }
+    }
+
+    /// The transfer was refused: the client releases the lock.
+    pub(super) fn not_transferred(&mut self, fence: Fence, scene: &mut Scene<'_>) {
+        let mut held = self.held.iter_mut();
+        if let Some(held) = held.find(|held| held.fence == fence) {
+            held.releasing = false;
+            self.let_go(fence, scene);
+        }
+    }
+}

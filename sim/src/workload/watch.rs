@@ -1,0 +1,82 @@
+//! A client that watches what happens to locks.
+
+use super::operation::Doing;
+use super::{Client, Scene};
+use crate::run::coverage::Mark;
+use bytes::Bytes;
+use tenure_core::node::input::{Ask, Query, Watch, Watched};
+use tenure_core::protocol::command::Client as Named;
+use tenure_core::protocol::key::Key;
+use tenure_core::query::{EventPage, EventQuery, PlaceView, Scope};
+
+/// The most events in one answer.
+const EVENTS: usize = 8;
+/// How long a server waits for the next event.
+const WAIT_MS: u64 = 300;
+
+impl Client {
+    /// Reads the lock history from the end of the last answer on, whichever server gave it: for all
+    /// locks or for one, and with or without waiting. Nothing is drawn for that, as for all reads.
+    pub(super) fn watch(&mut self, key: Key, scene: &mut Scene<'_>) {
+        if self.looks / 3 % 4 == 3
+            && let Some((_, ticket)) = self.waiting.last()
+        {
+            let ask = Ask::Read(Query::Position { ticket: *ticket });
+            return self.start(Doing::Place, Named::None, ask, scene);
+        }
+        let of = if self.looks.is_multiple_of(2) {
+            let (prefix, selector) = (Bytes::new(), None);
+            Scope::Locks { prefix, selector }
+        } else {
+            Scope::Lock(key)
+        };
+        let (after, limit) = (Some(self.heard), EVENTS);
+        let query = EventQuery { of, after, limit };
+        let ask = match self.looks / 3 % 4 {
+            0 => Ask::Read(Query::Events(query.clone())),
+            1 => Ask::Stale(Query::Events(query.clone())),
+            _ => Ask::Watch(Watch {
+                what: Watched::Locks(query.clone()),
+                wait_ms: WAIT_MS,
+            }),
+        };
+        self.start(Doing::Watch(query), Named::None, ask, scene);
+    }
+
+    /// A server told the position of a waiting claim.
+    pub(super) fn placed(&mut self, op: u64, place: Option<&PlaceView>, scene: &mut Scene<'_>) {
+        scene
+            .marks
+            .sometimes(place.is_some(), Mark::ToldWhereItStands);
+        if let Some(place) = place {
+            let ahead = u64::try_from(place.ahead.len()).unwrap_or(u64::MAX);
+            scene.checkers.errors.check(
+                ahead < place.position.max(1),
+                "a blocker is ahead in the queue",
+                || format!("{place:?}"),
+            );
+        }
+        self.finish(op, scene);
+    }
+
+    /// A server told events of locks.
+    pub(super) fn heard(&mut self, op: u64, page: &EventPage, scene: &mut Scene<'_>) {
+        let Some(op) = self.finish(op, scene) else {
+            return;
+        };
+        let Doing::Watch(query) = op.doing else {
+            return;
+        };
+        let told = !page.transitions.is_empty();
+        scene.marks.sometimes(told, Mark::ToldWhatHappened);
+        scene.marks.sometimes(page.is_cut, Mark::HistoryCut);
+        let is_over = !told && matches!(op.request.ask, Ask::Watch(_));
+        scene.marks.sometimes(is_over, Mark::NothingHappened);
+        let checkers = &mut *scene.checkers;
+        checkers.history.on_past(&query, page, &mut checkers.errors);
+        // After an answer about one lock, the client goes on from the last answer about all locks.
+        if matches!(query.of, Scope::Locks { .. }) {
+            self.heard = self.heard.max(page.upto);
+        }
+    }
+}

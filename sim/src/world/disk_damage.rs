@@ -1,0 +1,72 @@
+//! Disks that return to an older state or change their data. Either the server notices the damage
+//! and does not serve, or the loss does no harm, because the other servers are a healthy majority.
+
+use super::World;
+use crate::run::coverage::Mark;
+use crate::server::Lost;
+
+impl World {
+    /// Copies a disk the first time, and replaces it by the copy the next time.
+    pub(super) fn set_back(&mut self, index: usize) {
+        let server = &mut self.servers[index];
+        if server.process_ref().is_none() {
+            return;
+        }
+        let Some(image) = server.image.take() else {
+            server.image = Some(server.disk.stored());
+            return;
+        };
+        if self.harm(index, Lost::SetBack) {
+            self.marks.hit(Mark::SetBack);
+            self.servers[index].disk = image;
+        }
+    }
+
+    /// Changes a bit of the stored data.
+    pub(super) fn damage(&mut self, index: usize) {
+        if self.harm(index, Lost::Damaged) {
+            let disk = &mut self.servers[index].disk;
+            let is_changed = disk.flip_a_bit(&mut self.nemesis);
+            self.marks.sometimes(is_changed, Mark::Damaged);
+        }
+    }
+
+    /// Crashes a server whose disk changes, if the others are a majority without it, now and later.
+    /// Returns whether it did.
+    fn harm(&mut self, index: usize, how: Lost) -> bool {
+        if !self.can_spare_the_disk_of(index) || !self.others_have_all(index) {
+            return false;
+        }
+        self.crash(index, Mark::Crash);
+        self.servers[index].door.lost = Some(how);
+        self.checkers.promises[index].lose();
+        true
+    }
+
+    /// Whether each other voter has durably everything that this one accepted and promised.
+    /// Otherwise a majority could need this server, and no rule protects against its loss of data.
+    fn others_have_all(&self, index: usize) -> bool {
+        let has = |voter: usize| {
+            let view = self.servers[voter].process_ref()?.node.view();
+            let is_stored = self.checkers.promises[voter].holds(view.accepted);
+            is_stored.then_some((view.promised, view.accepted))
+        };
+        let others: Vec<_> = self.others(index).into_iter().map(has).collect();
+        let own = self.servers[index].process_ref();
+        let own = own.map(|process| process.node.view());
+        let is_equal = others.windows(2).all(|two| two[0] == two[1]);
+        let all = others.first().copied().flatten();
+        is_equal
+            && own.zip(all).is_some_and(|(own, (promised, accepted))| {
+                own.promised <= promised && own.accepted <= accepted
+            })
+    }
+
+    /// Whether a server lost only a part of its data.
+    pub(super) fn has_a_past(&self, index: usize) -> bool {
+        matches!(
+            self.servers[index].door.lost,
+            Some(Lost::SetBack | Lost::Damaged)
+        )
+    }
+}

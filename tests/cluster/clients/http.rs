@@ -1,0 +1,383 @@
+//! An HTTP client that sends an `Idempotency-Key` with each request.
+
+use super::pauses::OFFER;
+use super::{Claim, Ended, Grant, PATIENCE, Released, Servers, TRY, ids};
+use crate::http_oracle::{Fate, Told, is_final, slot};
+use crate::oracle::Entered;
+use std::fmt::Write as _;
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use tenure_core::base::rng::Rng;
+use tenure_core::node::input::Token;
+use tenure_core::protocol::command::{Life, Mode};
+use tenure_core::wire::codes;
+use tenure_tests::http::{Http, Response};
+
+/// Longer than a server waits for the log.
+const LONG_TRY: Duration = Duration::from_secs(13);
+
+/// An HTTP client.
+#[derive(Debug)]
+pub(crate) struct HttpSeat {
+    servers: Servers,
+    at: usize,
+    conn: Option<Http>,
+    ids: Rng,
+    name: String,
+    told: Arc<Told>,
+}
+
+/// A request that can be repeated.
+#[derive(Clone, Debug)]
+pub(crate) struct Wanted {
+    method: &'static str,
+    target: String,
+    /// The `Idempotency-Key`, or an empty text.
+    key: String,
+    /// The token of the grant, or an empty text.
+    token: String,
+}
+
+impl Wanted {
+    /// The same claim without waiting: the answer comes at once and contains the ticket.
+    fn without_waiting(&self) -> Self {
+        Self {
+            target: format!("{}&async=true", self.target),
+            ..self.clone()
+        }
+    }
+}
+
+impl HttpSeat {
+    pub(crate) fn new(servers: &Servers, seed: u64, name: String, told: Arc<Told>) -> Self {
+        let mut ids = ids(seed, &name);
+        Self {
+            servers: servers.clone(),
+            at: usize::try_from(ids.below(64)).expect("it is small"),
+            conn: None,
+            ids,
+            name,
+            told,
+        }
+    }
+
+    fn server(&self) -> SocketAddr {
+        self.servers.http[self.at % self.servers.http.len()]
+    }
+
+    /// A new random `Idempotency-Key`.
+    fn key(&mut self) -> String {
+        format!("{:016x}{:016x}", self.ids.next(), self.ids.next())
+    }
+
+    fn once(&mut self, wanted: &Wanted) -> io::Result<Response> {
+        let answer = self.ask(wanted);
+        if wanted.method == "POST" {
+            self.told.tried(&wanted.key, answer.as_ref().ok());
+        }
+        if let Some(slot) = answer.as_ref().ok().and_then(slot) {
+            self.told.heard_at(slot);
+            self.servers.pauses.answered(self.server(), Instant::now());
+        }
+        answer
+    }
+
+    fn ask(&mut self, wanted: &Wanted) -> io::Result<Response> {
+        // Some requests wait until the server gives up, and so do clients that know no other
+        // server.
+        let is_patient = self.servers.http.len() == 1 || self.ids.below(8) == 0;
+        let patience = if is_patient { LONG_TRY } else { TRY };
+        let mut conn = match self.conn.take() {
+            Some(conn) => conn,
+            None => Http::connect(self.server(), TRY)?,
+        };
+        let headers = [
+            ("Idempotency-Key", &*wanted.key),
+            ("Lock-Token", &*wanted.token),
+        ];
+        let headers: Vec<_> = headers
+            .into_iter()
+            .filter(|(_, value)| !value.is_empty())
+            .collect();
+        let response = conn.ask(wanted.method, &wanted.target, &headers, patience)?;
+        self.conn = Some(conn);
+        Ok(response)
+    }
+
+    /// Changes to another server.
+    fn turn(&mut self) {
+        self.conn = None;
+        self.at += 1;
+    }
+
+    /// Repeats a request until it is answered. Also returns whether the first try was answered.
+    /// Gives up some claims that certainly had no effect so far.
+    fn persist(&mut self, wanted: &Wanted) -> Result<(Response, bool), String> {
+        let until = Instant::now() + PATIENCE;
+        let mut is_first = true;
+        loop {
+            let why = match self.once(wanted) {
+                Ok(response) if is_final(&response) => return Ok((response, is_first)),
+                Ok(response) if self.gives_up(wanted) => return Ok((response, false)),
+                Ok(response) => format!("{response:?}"),
+                Err(error) => error.to_string(),
+            };
+            is_first = false;
+            self.turn();
+            if Instant::now() > until {
+                let name = &self.name;
+                return Err(format!("{name}: {wanted:?}: {why}"));
+            }
+            std::thread::park_timeout(Duration::from_millis(10));
+        }
+    }
+
+    fn gives_up(&mut self, wanted: &Wanted) -> bool {
+        let is_undone = wanted.method == "POST" && self.told.fate(&wanted.key) == Fate::NotDone;
+        is_undone && (self.servers.http.len() == 1 || self.ids.below(2) == 0)
+    }
+
+    fn claiming(&mut self, claim: &Claim) -> Wanted {
+        let key = self.key();
+        Wanted {
+            method: "POST",
+            // The holder's name identifies the request in the log.
+            target: target(claim, &key),
+            key,
+            token: String::new(),
+        }
+    }
+
+    /// Queues a claim that stays until its timeout. Returns its ticket.
+    pub(crate) fn queue(&mut self, claim: &Claim) -> Result<(u64, Wanted), String> {
+        let wanted = self.claiming(claim);
+        let (response, _) = self.persist(&wanted.without_waiting())?;
+        let ticket = ticket_of(&response).filter(|_| response.status == 202);
+        let ticket = ticket.ok_or_else(|| format!("no ticket: {response:?}"))?;
+        Ok((ticket, wanted))
+    }
+
+    /// Repeats a request until it is answered.
+    pub(crate) fn come_back(&mut self, claim: &Claim, wanted: &Wanted) -> Ended {
+        let sent = Instant::now();
+        match self.persist(wanted) {
+            Ok((response, _)) => http_ended(&claim.key, &response, None, false, sent),
+            Err(why) => Ended::NoAnswer(why),
+        }
+    }
+
+    /// Takes a lock. Also returns the request, so that it can be repeated. With `ticket_first` the
+    /// client first gets a ticket, and then asks for the lock.
+    pub(crate) fn acquire(&mut self, claim: &Claim, ticket_first: bool) -> (Ended, Wanted) {
+        let wanted = self.claiming(claim);
+        let sent = Instant::now();
+        let mut ticket = None;
+        let mut is_first = true;
+        if ticket_first {
+            match self.persist(&wanted.without_waiting()) {
+                Ok((response, first)) if response.status == 202 => {
+                    ticket = (slot(&response).filter(|_| first)).zip(ticket_of(&response));
+                    is_first = false;
+                }
+                // The claim may have waited all the same, since a busy server may report only the
+                // end.
+                Ok((response, _)) => {
+                    let ended = http_ended(&claim.key, &response, None, false, sent);
+                    return (ended, wanted);
+                }
+                Err(why) => return (Ended::NoAnswer(why), wanted),
+            }
+        }
+        let ended = match self.persist(&wanted) {
+            Ok((response, first)) => {
+                // Other claims go ahead if the client or its server is away, or does not answer an
+                // offer in time.
+                let was_there = first
+                    && sent.elapsed() < OFFER
+                    && self.servers.pauses.had_none(self.server(), sent);
+                let ticket = ticket.filter(|_| was_there);
+                // Without a ticket it is unknown whether the claim waited.
+                let known = is_first && first && claim.wait.is_zero();
+                http_ended(&claim.key, &response, ticket, known, sent)
+            }
+            Err(why) => Ended::NoAnswer(why),
+        };
+        (ended, wanted)
+    }
+
+    /// Repeats the request at another server. `None` if that does not answer now.
+    pub(crate) fn again(&mut self, claim: &Claim, wanted: &Wanted) -> Option<Ended> {
+        self.turn();
+        let sent = Instant::now();
+        let response = self.once(wanted).ok()?;
+        is_final(&response).then(|| http_ended(&claim.key, &response, None, false, sent))
+    }
+
+    fn about(&mut self, method: &'static str, grant: &Grant, parameters: &str) -> Wanted {
+        Wanted {
+            method,
+            target: format!("/v1/locks/{}{parameters}", grant.key),
+            key: self.key(),
+            token: token_text(grant),
+        }
+    }
+
+    /// Releases a lock. With `twice` it repeats the request at another server, whose answer must be
+    /// the same.
+    pub(crate) fn release(&mut self, grant: &Grant, twice: bool) -> Result<Released, String> {
+        let wanted = self.about("DELETE", grant, "");
+        let first = http_released(&self.persist(&wanted)?.0)?;
+        if twice {
+            self.turn();
+            let second = http_released(&self.persist(&wanted)?.0)?;
+            if first != second {
+                return Err(format!("a retried release: {first:?}, then {second:?}"));
+            }
+        }
+        Ok(first)
+    }
+
+    /// Releases a lock with a single try. Returns what is known about its outcome.
+    pub(crate) fn release_once(&mut self, grant: &Grant) -> Fate {
+        let wanted = self.about("DELETE", grant, "");
+        let answer = self.once(&wanted).ok();
+        if !answer.as_ref().is_some_and(is_final) {
+            self.turn();
+        }
+        Fate::default().after(answer.as_ref())
+    }
+
+    /// Renews a lease. Returns when the request was sent, if it succeeded.
+    pub(crate) fn renew(&mut self, grant: &Grant) -> Result<Option<Instant>, String> {
+        let wanted = self.about("PATCH", grant, "");
+        let sent = Instant::now();
+        let (response, _) = self.persist(&wanted)?;
+        Ok((response.status == 200).then_some(sent))
+    }
+
+    /// Tries once to renew a lease for a longer time than any grant has. Checks whether it
+    /// succeeded.
+    pub(crate) fn renew_once(&mut self, grant: &Grant, ttl: Duration) -> Result<Fate, String> {
+        let wanted = self.about("PATCH", grant, &format!("?ttl={}ms", ttl.as_millis() * 10));
+        let answer = self.once(&wanted).ok();
+        if !answer.as_ref().is_some_and(is_final) {
+            self.turn();
+        }
+        let fate = Fate::default().after(answer.as_ref());
+        let lock = self.look(&grant.key)?.json();
+        let holders = lock["holders"].as_array().into_iter().flatten();
+        let mut own = holders.filter(|held| held["fence"] == grant.fence);
+        let remaining = own.next().and_then(|held| held["remaining_ms"].as_u64());
+        let is_done = remaining.is_some_and(|left| u128::from(left) > ttl.as_millis());
+        match (fate, is_done) {
+            (Fate::NotDone, true) | (Fate::Done, false) => {
+                let name = &self.name;
+                Err(format!(
+                    "{name}: a renewal was told {fate:?}: {answer:?}, {lock}"
+                ))
+            }
+            _ => Ok(fate),
+        }
+    }
+
+    /// Reads the state of a lock, and records it.
+    pub(crate) fn look(&mut self, key: &str) -> Result<Response, String> {
+        let newest = self.told.newest();
+        let wanted = Wanted {
+            method: "GET",
+            target: format!("/v1/locks/{key}"),
+            key: String::new(),
+            token: String::new(),
+        };
+        let (response, _) = self.persist(&wanted)?;
+        self.told.read(key, &response, newest)?;
+        Ok(response)
+    }
+}
+
+fn target(claim: &Claim, holder: &str) -> String {
+    let ttl = match claim.life {
+        Life::Lease { ttl_ms } => format!("{ttl_ms}ms"),
+        Life::Static | Life::Fixed { .. } => "none".to_owned(),
+        Life::Session => unreachable!("HTTP clients have no sessions yet"),
+    };
+    let mode = match claim.mode {
+        Mode::Exclusive => "exclusive",
+        Mode::Shared => "shared",
+        mode => unreachable!("{mode:?} is not drawn"),
+    };
+    let wait = claim.wait.as_millis();
+    let key = &claim.key;
+    format!("/v1/locks/{key}?holder={holder}&ttl={ttl}&wait={wait}ms&mode={mode}")
+}
+
+fn ticket_of(response: &Response) -> Option<u64> {
+    response.json()["ticket"].as_str()?.parse().ok()
+}
+
+fn http_ended(
+    key: &str,
+    response: &Response,
+    ticket: Option<(u64, u64)>,
+    is_known: bool,
+    sent: Instant,
+) -> Ended {
+    let body = response.json();
+    if response.status == 202 {
+        return Ended::Refused(codes::WAIT_TIMEOUT.number);
+    }
+    if response.status != 200 {
+        let code = codes::ALL.iter().find(|code| body["code"] == code.name);
+        return code.map_or_else(
+            || Ended::NoAnswer(format!("{response:?}")),
+            |code| Ended::Refused(code.number),
+        );
+    }
+    let token = body["token"].as_str().and_then(parse_token);
+    let (Some(token), Some(fence)) = (token, body["fence"].as_u64()) else {
+        return Ended::NoAnswer(format!("a grant without token or fence: {response:?}"));
+    };
+    let queued = ticket.map(|(slot, ticket)| Entered::Queued { slot, ticket });
+    let granted = slot(response).filter(|_| is_known);
+    Ended::Granted(Grant {
+        key: key.to_owned(),
+        fence,
+        token,
+        session: None,
+        sent,
+        entered: queued.or(granted.map(|slot| Entered::Granted { slot })),
+        is_replayed: body["replayed"] == true,
+    })
+}
+
+fn http_released(response: &Response) -> Result<Released, String> {
+    let body = response.json();
+    match (
+        response.status,
+        body["fence"].as_u64(),
+        body["already"].as_bool(),
+    ) {
+        (200, Some(fence), Some(already)) => Ok(Released { fence, already }),
+        _ => Err(format!("not released: {response:?}")),
+    }
+}
+
+/// The token in the format of HTTP.
+fn token_text(grant: &Grant) -> String {
+    let mut text = format!("{}.", grant.fence);
+    for byte in grant.token.0 {
+        write!(text, "{byte:02x}").expect("writing to a string does not fail");
+    }
+    text
+}
+
+fn parse_token(text: &str) -> Option<Token> {
+    let (_, hex) = text.split_once('.')?;
+    let mut token = [0; 32];
+    for (index, byte) in token.iter_mut().enumerate() {
+        *byte = u8::from_str_radix(hex.get(2 * index..2 * index + 2)?, 16).ok()?;
+    }
+    Some(Token(token))
+}

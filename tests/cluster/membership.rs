@@ -1,0 +1,254 @@
+//! Under load, one server becomes three, then five. A dead one is replaced, three are left, and
+//! finally one.
+
+use crate::durable::Kept;
+use crate::faults::{progress, say};
+use crate::kill::{same_digests, seed, servers};
+use crate::workload::{self, Load};
+use rustix::process::Signal;
+use serde_json::Value;
+use std::fs;
+use std::net::TcpStream;
+use std::time::{Duration, Instant};
+use tenure_tests::http::Http;
+use tenure_tests::members::{Members, PATIENCE};
+
+const CLIENTS: u64 = 40;
+/// How long a change of the members may take. A new member first copies the state, on a busy
+/// machine.
+pub(crate) const CHANGE_PATIENCE: Duration = Duration::from_secs(60);
+
+#[test]
+fn a_cluster_grows_replaces_its_dead_and_shrinks_under_load() {
+    let seed = seed();
+    eprintln!(
+        "again with: TENURE_SEED={seed} cargo test -p tenure-cli --all-features --test cluster grows"
+    );
+    let mut members = Members::found(7);
+    let servers = servers(&members, 7);
+    let mut kept = Kept::prepare(&servers, seed);
+    let (load, clients) = workload::begin(servers, seed, CLIENTS);
+    join(&mut members, &load, 2);
+    join(&mut members, &load, 3);
+    kept.check();
+    grow_without_one(&mut members, &load);
+    kept.check();
+    replace_the_dead(&mut members, &load);
+    kept.check();
+    shrink(&mut members, &load);
+    all_at_once(&mut members, &load);
+    kept.check();
+    // No original member is left, so the new server must be told which members exist.
+    join(&mut members, &load, 7);
+    load.end(clients);
+    load.verdict(&members);
+    let left = ids(&members);
+    assert_eq!(left.len(), 4, "{left:?}");
+    same_digests(&members, &left);
+    // A single server is left. It has everything that former members acknowledged, and serves.
+    for _ in 1..left.len() {
+        leader_leaves(&mut members);
+    }
+    assert_eq!(ids(&members).len(), 1);
+    kept.check();
+    kept.finish();
+}
+
+/// A server at a third site that votes but keeps no locks.
+#[test]
+fn a_server_that_only_votes_stands_in_for_one_that_is_lost_and_takes_no_clients() {
+    let mut members = Members::found(3);
+    members.invite(2, &[]);
+    members.start(2);
+    votes(&members, 2);
+    members.invite(3, &["role=quorum-only"]);
+    members.start(3);
+    let only_votes = |listed: &Value| listed["members"][2]["role"] == "quorum-only";
+    let until = Instant::now() + CHANGE_PATIENCE;
+    // The server restarts itself in its new role.
+    let is_so = |member| listed(&members, member).is_some_and(|listed| only_votes(&listed));
+    while !is_so(3) || is_reached(&members, 3) || !is_so(3) {
+        assert!(Instant::now() < until, "{}", members.output());
+        std::thread::park_timeout(Duration::from_millis(20));
+    }
+    let leader = members.leader(PATIENCE);
+    assert_ne!(leader, 3, "it never leads");
+    let ask = |member: usize, method, path| {
+        let mut http = Http::connect(members.http(member), PATIENCE).expect("it listens");
+        http.ask(method, path, &[], PATIENCE).expect("it answers")
+    };
+    let refused = ask(3, "POST", "/v1/locks/a?ttl=60s");
+    assert_eq!(
+        (refused.status, &refused.json()["code"]),
+        (503, &"not-ready".into())
+    );
+    assert_eq!(ask(3, "GET", "/healthz").status, 200);
+    assert!(
+        members.state(3, Duration::from_secs(2)).is_none(),
+        "no native client is served"
+    );
+    // With its vote, one of the two others may fail.
+    let left = 3 - leader;
+    members.kill(leader);
+    assert_eq!(members.leader(PATIENCE), left);
+    let mut http = Http::connect(members.http(left), PATIENCE).expect("it listens");
+    let granted = http.ask("POST", "/v1/locks/a?ttl=60s", &[], PATIENCE);
+    assert_eq!(granted.expect("it answers").status, 200);
+}
+
+pub(crate) fn join(members: &mut Members, load: &Load, newcomer: usize) {
+    say(load, &format!("{newcomer} joins"));
+    members.invite(newcomer, &[]);
+    members.start(newcomer);
+    votes(members, newcomer);
+    progress(load, "after one joined");
+}
+
+/// Two servers join while one member is down. When that returns, it does not know the new members.
+fn grow_without_one(members: &mut Members, load: &Load) {
+    let leader = members.leader(PATIENCE);
+    let away = 1 + leader % 3;
+    say(load, &format!("{away} is away"));
+    members.kill(away);
+    join(members, load, 4);
+    join(members, load, 5);
+    members.start(away);
+    has_caught_up(members, away);
+}
+
+/// All members restart. Their first configuration names a server that is gone.
+fn all_at_once(members: &mut Members, load: &Load) {
+    let left = ids(members);
+    say(load, &format!("kill -9 of {left:?}"));
+    for member in &left {
+        members.signal(*member, Signal::KILL);
+    }
+    for member in &left {
+        members.kill(*member);
+    }
+    for member in &left {
+        members.start(*member);
+    }
+    progress(load, "after all were killed");
+}
+
+/// A follower is killed for good, and server 6 replaces it.
+fn replace_the_dead(members: &mut Members, load: &Load) {
+    let leader = members.leader(PATIENCE);
+    let dead = 1 + leader % 5;
+    say(load, &format!("{dead} is lost"));
+    members.kill(dead);
+    progress(load, "while one is lost");
+    let places = [
+        format!("peer={}", members.peer(6)),
+        format!("client={}", members.client(6)),
+        format!("http={}", members.http(6)),
+    ];
+    let places: Vec<&str> = places.iter().map(String::as_str).collect();
+    let printed = members.operate(&["replace", &dead.to_string()], &places);
+    assert!(printed.contains("start server 6"), "{printed}");
+    let text = fs::read_to_string(members.config_file(6)).expect("it is there");
+    let text = text.replace("token_file = \"6.token\"", "id = 6");
+    fs::write(members.config_file(6), text).expect("the file can be written");
+    members.start(6);
+    votes(members, 6);
+    is_gone(members, dead);
+    progress(load, "after one was replaced");
+    // The replaced server starts again, and no member accepts it.
+    members.start(dead);
+    let (code, output) = members.ended(dead);
+    assert_eq!(code, Some(77), "{output}");
+}
+
+/// Five members become three.
+fn shrink(members: &mut Members, load: &Load) {
+    for _ in 0..2 {
+        say(load, "the leader leaves");
+        leader_leaves(members);
+        progress(load, "after one left");
+    }
+}
+
+fn leader_leaves(members: &mut Members) {
+    let leader = members.leader(PATIENCE);
+    members.operate(&["remove", &leader.to_string()], &[]);
+    let (code, output) = members.ended(leader);
+    assert_eq!(code, Some(77), "{output}");
+    is_gone(members, leader);
+}
+
+fn ids(members: &Members) -> Vec<usize> {
+    voters(members).into_iter().map(|(id, _)| id).collect()
+}
+
+/// The members, and whether each is a voter without a planned change of its role.
+fn voters(members: &Members) -> Vec<(usize, bool)> {
+    let listed = (1..=7).find_map(|member| listed(members, member));
+    let listed = listed.unwrap_or_default();
+    let all = listed["members"].as_array().cloned().unwrap_or_default();
+    let voter = |member: &Value| {
+        let id = member["id"].as_u64().expect("it has a number");
+        let is_settled = member["next"].is_null() && member["role"] == "voter";
+        (usize::try_from(id).expect("it is small"), is_settled)
+    };
+    all.iter().map(voter).collect()
+}
+
+pub(crate) fn listed(members: &Members, member: usize) -> Option<Value> {
+    let mut http = Http::connect(members.http(member), Duration::from_secs(1)).ok()?;
+    let answer = http.ask("GET", "/v1/members", &[], Duration::from_secs(5));
+    answer
+        .ok()
+        .filter(|answer| answer.status == 200)
+        .map(|answer| answer.json())
+}
+
+/// Whether the member listens for native clients.
+pub(crate) fn is_reached(members: &Members, member: usize) -> bool {
+    TcpStream::connect_timeout(&members.client(member), Duration::from_secs(1)).is_ok()
+}
+
+pub(crate) fn votes(members: &Members, member: usize) {
+    wait(members, &format!("{member} votes"), |voters| {
+        voters.contains(&(member, true))
+    });
+}
+
+/// Waits until a member serves. It answers no question by itself before it has the state of the
+/// others.
+fn has_caught_up(members: &Members, member: usize) {
+    let until = Instant::now() + CHANGE_PATIENCE;
+    while listed(members, member)
+        .is_none_or(|listed| listed["members"].as_array().map(Vec::len) != Some(5))
+    {
+        assert!(
+            Instant::now() < until,
+            "{member} is left behind:\n{}",
+            members.output()
+        );
+        std::thread::park_timeout(Duration::from_millis(20));
+    }
+}
+
+fn is_gone(members: &Members, member: usize) {
+    wait(members, &format!("{member} is gone"), |voters| {
+        !voters.is_empty() && voters.iter().all(|(id, _)| *id != member)
+    });
+}
+
+fn wait(members: &Members, what: &str, is_so: impl Fn(&[(usize, bool)]) -> bool) {
+    let until = Instant::now() + CHANGE_PATIENCE;
+    loop {
+        let voters = voters(members);
+        if is_so(&voters) {
+            return;
+        }
+        let output = || members.output();
+        assert!(
+            Instant::now() < until,
+            "not {what}: {voters:?}\n{}",
+            output()
+        );
+        std::thread::park_timeout(Duration::from_millis(20));
+    }
+}

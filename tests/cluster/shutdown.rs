@@ -1,0 +1,47 @@
+//! A server that is asked to stop.
+
+use rustix::process::Signal;
+use std::time::{Duration, Instant};
+use tenure_core::base::ids::RequestId;
+use tenure_core::node::input::Ask;
+use tenure_core::protocol::answer::Answer;
+use tenure_core::protocol::command::{Client, Life, Mode};
+use tenure_core::wire::client::ServerMessage;
+use tenure_tests::members::{Members, PATIENCE};
+use tenure_tests::native::{Native, acquire};
+
+/// The server answers forwarded requests before it stops, even if the leader answers late.
+#[test]
+fn a_server_that_is_asked_to_stop_answers_first() {
+    let mut members = Members::new(3);
+    members.start_all();
+    let leader = members.leader(PATIENCE);
+    let asked = 1 + leader % 3;
+    let mut native = Native::connect(members.client(asked), PATIENCE).expect("it listens");
+    // The leader is stopped, so forwarded requests wait.
+    members.signal(leader, Signal::STOP);
+    let (id, then) = (RequestId::new(7), RequestId::new(8));
+    let claim = acquire("stop", Mode::Exclusive, Life::Static, Duration::ZERO, "");
+    native
+        .say(id, &Client::Key(id), &claim)
+        .expect("it is connected");
+    native
+        .say(then, &Client::None, &Ask::Servers)
+        .expect("it is connected");
+    let until = Instant::now() + PATIENCE;
+    let message = native.hear(until).expect("it answers");
+    assert_eq!(
+        message.id, then,
+        "it took the claim before, and owes the answer"
+    );
+    members.signal(asked, Signal::TERM);
+    members.signal(leader, Signal::CONT);
+    let heard = native.hear(until).expect("it answers before it goes");
+    let is_granted = |answer: &Answer| matches!(answer, Answer::Granted(_));
+    assert!(
+        matches!(&heard.message, ServerMessage::Decided { answer, .. } if is_granted(answer)),
+        "{heard:?}"
+    );
+    let status = members.process(asked).end(PATIENCE);
+    assert!(status.success(), "{status}");
+}

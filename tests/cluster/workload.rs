@@ -1,0 +1,407 @@
+//! The clients of the load. They take locks of all kinds, write to the store that the lock guards,
+//! retry requests, write too late, and record what they see.
+
+use crate::clients::{
+    Again, Claim, Ended, Grant, HttpSeat, NativeSeat, Released, Servers, Wanted, is_passing,
+    trusted,
+};
+use crate::http_oracle::{Fate, Told};
+use crate::oracle::{Held, Oracle};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread::{self, JoinHandle};
+use std::time::{Duration, Instant};
+use tenure_core::base::ids::Seed;
+use tenure_core::base::rng::Rng;
+use tenure_core::protocol::command::{Life, Mode};
+use tenure_core::wire::codes;
+use tenure_tests::members::Members;
+
+const KEYS: u64 = 2_000;
+const HOT_KEYS: u64 = 20;
+const LEASE: Duration = Duration::from_secs(60);
+/// The ttl of a holder that disappears without releasing its lock.
+const SHORT_LEASE: Duration = Duration::from_millis(700);
+/// How long a late writer waits until a later holder has written.
+const LATE_PATIENCE: Duration = Duration::from_millis(1500);
+
+/// The state that all clients share.
+#[derive(Debug)]
+pub(crate) struct Load {
+    pub(crate) servers: Servers,
+    pub(crate) oracle: Oracle,
+    /// What the HTTP clients were told.
+    pub(crate) told: Arc<Told>,
+    pub(crate) stop: AtomicBool,
+    pub(crate) seed: u64,
+    pub(crate) begin: Instant,
+}
+
+#[derive(Debug)]
+enum Seat {
+    Native(Box<NativeSeat>),
+    Http(HttpSeat),
+}
+
+/// A request that was answered, in the form in which its client can repeat it.
+#[derive(Debug)]
+enum Retry {
+    Native(Box<Again>),
+    Http(Wanted),
+}
+
+/// Starts `clients` clients.
+pub(crate) fn begin(servers: Servers, seed: u64, clients: u64) -> (Arc<Load>, Vec<JoinHandle<()>>) {
+    let load = Arc::new(Load {
+        servers,
+        oracle: Oracle::default(),
+        told: Arc::default(),
+        stop: AtomicBool::new(false),
+        seed,
+        begin: Instant::now(),
+    });
+    let start = |number| {
+        let load = Arc::clone(&load);
+        let builder = thread::Builder::new().stack_size(256 << 10);
+        let client = builder.spawn(move || run(&load, number));
+        client.expect("a thread starts")
+    };
+    let clients = (0..clients).map(start).collect();
+    (load, clients)
+}
+
+impl Load {
+    /// Waits until the clients have finished.
+    pub(crate) fn end(&self, clients: Vec<JoinHandle<()>>) {
+        self.stop.store(true, Ordering::Relaxed);
+        for client in clients {
+            client.join().expect("a client does not panic");
+        }
+    }
+
+    /// Checks that no promise was broken.
+    pub(crate) fn verdict(&self, members: &Members) {
+        let tally = self.oracle.tally();
+        eprintln!("{:.1} s: {tally}", self.begin.elapsed().as_secs_f64());
+        let mut wrong = self.oracle.verdict();
+        wrong.extend(self.told.lies());
+        assert!(
+            wrong.is_empty(),
+            "seed {}:\n{}\n{}",
+            self.seed,
+            wrong.join("\n"),
+            members.output()
+        );
+    }
+}
+
+/// Runs one client until it is told to stop.
+pub(crate) fn run(load: &Arc<Load>, number: u64) {
+    let seed = load.seed ^ (number << 32);
+    let name = format!("c{number}");
+    let mut client = Client {
+        load: Arc::clone(load),
+        rng: Rng::new(Seed::new(seed)),
+        seat: if number.is_multiple_of(2) || load.servers.native.is_empty() {
+            let told = Arc::clone(&load.told);
+            Seat::Http(HttpSeat::new(&load.servers, seed, name.clone(), told))
+        } else {
+            Seat::Native(Box::new(NativeSeat::new(&load.servers, seed, name.clone())))
+        },
+        name,
+    };
+    // Half of the native clients have a session.
+    if let Seat::Native(seat) = &mut client.seat
+        && number % 4 == 1
+        && let Err(why) = seat.open_session(&client.name)
+    {
+        load.oracle.wrong(why);
+        return;
+    }
+    while !load.stop.load(Ordering::Relaxed) {
+        client.cycle();
+    }
+}
+
+struct Client {
+    load: Arc<Load>,
+    rng: Rng,
+    seat: Seat,
+    name: String,
+}
+
+impl Client {
+    fn oracle(&self) -> &Oracle {
+        &self.load.oracle
+    }
+
+    fn one_in(&mut self, of: u64) -> bool {
+        self.rng.below(of) == 0
+    }
+
+    fn has_session(&self) -> bool {
+        match &self.seat {
+            Seat::Native(seat) => seat.session().is_some(),
+            Seat::Http(_) => false,
+        }
+    }
+
+    fn cycle(&mut self) {
+        let is_hot = self.one_in(2);
+        let key = self.rng.below(if is_hot { HOT_KEYS } else { KEYS });
+        let goes_away = is_hot && !self.has_session() && self.one_in(12);
+        let claim = Claim {
+            key: format!("k/{key}"),
+            mode: if self.one_in(3) && !goes_away {
+                Mode::Shared
+            } else {
+                Mode::Exclusive
+            },
+            life: match (self.has_session(), goes_away) {
+                (true, _) => Life::Session,
+                (false, true) => lease(SHORT_LEASE),
+                (false, false) => lease(LEASE),
+            },
+            wait: if self.one_in(4) {
+                Duration::ZERO
+            } else {
+                Duration::from_secs(3)
+            },
+        };
+        let ticket_first = self.one_in(2) && !claim.wait.is_zero();
+        let (ended, retry) = match &mut self.seat {
+            Seat::Native(seat) => {
+                let (ended, again) = seat.acquire(&claim);
+                (ended, Retry::Native(Box::new(again)))
+            }
+            Seat::Http(seat) => {
+                let (ended, again) = seat.acquire(&claim, ticket_first);
+                (ended, Retry::Http(again))
+            }
+        };
+        match ended {
+            Ended::Granted(grant) => self.hold(&claim, &grant, &retry, goes_away),
+            Ended::Refused(code) => self.refused(&claim, code),
+            Ended::NoAnswer(why) => self.oracle().wrong(why),
+        }
+        if self.one_in(4)
+            && let Seat::Http(seat) = &mut self.seat
+            && let Err(why) = seat.look(&claim.key)
+        {
+            self.oracle().wrong(why);
+        }
+        if self.one_in(8)
+            && let Seat::Native(seat) = &mut self.seat
+            && let Err(why) = seat.keep_alive()
+        {
+            self.oracle().wrong(why);
+        }
+    }
+
+    fn refused(&self, claim: &Claim, code: u16) {
+        // A short lease may have ended before the request was repeated.
+        let ended = matches!(claim.life, Life::Lease { ttl_ms } if u128::from(ttl_ms) < 1000)
+            && code == codes::OVER.number;
+        let expected = [codes::HELD, codes::WAIT_TIMEOUT, codes::CANCELLED];
+        if ended || expected.iter().any(|known| known.number == code) {
+            self.oracle().count("refused");
+        } else if matches!(self.seat, Seat::Http(_)) && is_passing(code) {
+            self.oracle().count("given up");
+        } else {
+            self.oracle()
+                .wrong(format!("{}: refused with {code}: {claim:?}", self.name));
+        }
+    }
+
+    fn hold(&mut self, claim: &Claim, grant: &Grant, retry: &Retry, goes_away: bool) {
+        let from = Instant::now();
+        let mut until = match claim.life {
+            Life::Lease { ttl_ms } => grant.sent + trusted(Duration::from_millis(ttl_ms)),
+            Life::Session | Life::Static | Life::Fixed { .. } => self.session_until(),
+        };
+        if goes_away && let Ok(Some(renewed)) = self.renew(grant) {
+            until = renewed + trusted(SHORT_LEASE);
+            self.oracle().count("renewed");
+        }
+        if from >= until {
+            // The ttl, counted from the request, was over before the grant arrived.
+            self.oracle().count("believed in nothing");
+            drop(self.release(grant, false));
+            return;
+        }
+        self.oracle().count("granted");
+        self.work(claim, grant, until);
+        if goes_away {
+            self.note(claim, grant, from, until);
+            self.come_too_late(grant, until);
+            return;
+        }
+        if self.one_in(8) {
+            self.ask_again(claim, grant, retry, until);
+        }
+        if self.one_in(8) {
+            self.doubt_a_renewal(grant, until);
+        }
+        self.work(claim, grant, until);
+        let to = Instant::now().min(until);
+        self.note(claim, grant, from, to);
+        self.give_back(grant, to < until);
+        if self.one_in(8) {
+            self.ask_after_the_end(claim, grant, retry);
+        }
+        if claim.mode == Mode::Exclusive && self.one_in(10) {
+            self.come_too_late(grant, Instant::now());
+        }
+    }
+
+    /// Releases a lock. If its holder still believes in it, the lock counts as held until then.
+    fn give_back(&mut self, grant: &Grant, is_believed: bool) {
+        let (once, twice) = (self.one_in(8), self.one_in(8));
+        let before = match &mut self.seat {
+            Seat::Http(seat) if once => seat.release_once(grant),
+            Seat::Http(_) | Seat::Native(_) => Fate::NotDone,
+        };
+        match self.release(grant, twice) {
+            Ok(Released { already, .. }) => {
+                let is_true = match before {
+                    Fate::NotDone => !already,
+                    Fate::Done => already,
+                    Fate::Unknown => true,
+                };
+                if is_believed && !is_true {
+                    let (name, was) = (&self.name, if already { "lost" } else { "still there" });
+                    self.oracle().wrong(format!(
+                        "{name}: a lock whose release was told {before:?} was {was}: {grant:?}"
+                    ));
+                }
+                self.oracle().count("released");
+            }
+            Err(why) => self.oracle().wrong(format!("{}: {why}", self.name)),
+        }
+    }
+
+    fn renew(&mut self, grant: &Grant) -> Result<Option<Instant>, String> {
+        match &mut self.seat {
+            Seat::Native(seat) => seat.renew(grant),
+            Seat::Http(seat) => seat.renew(grant),
+        }
+    }
+
+    /// Checks that the answer to a renewal matches the state of the lock.
+    fn doubt_a_renewal(&mut self, grant: &Grant, until: Instant) {
+        if let Seat::Http(seat) = &mut self.seat
+            && let Err(why) = seat.renew_once(grant, LEASE)
+            && Instant::now() < until
+        {
+            self.oracle().wrong(why);
+        }
+    }
+
+    /// Repeats the request of a released grant. The answer must report that grant, and no new one.
+    fn ask_after_the_end(&mut self, claim: &Claim, grant: &Grant, retry: &Retry) {
+        let (Seat::Http(seat), Retry::Http(wanted)) = (&mut self.seat, retry) else {
+            return;
+        };
+        match seat.again(claim, wanted) {
+            Some(Ended::Granted(second)) => self.oracle().wrong(format!(
+                "{}: {grant:?} was given back, and retried: {second:?}",
+                self.name
+            )),
+            Some(Ended::Refused(_) | Ended::NoAnswer(_)) => self.oracle().count("over"),
+            None => {}
+        }
+    }
+
+    fn session_until(&self) -> Instant {
+        match &self.seat {
+            Seat::Native(seat) => seat.session_until().expect("it has a session"),
+            Seat::Http(_) => unreachable!("HTTP clients have no sessions yet"),
+        }
+    }
+
+    /// Writes to the store. A holder that believes in its lock must succeed.
+    fn work(&self, claim: &Claim, grant: &Grant, until: Instant) {
+        let highest = self.oracle().highest(&grant.key);
+        let is_through = match claim.mode {
+            Mode::Exclusive => self.oracle().write(&grant.key, grant.fence),
+            // Shared holders only read. No later exclusive holder can have written yet.
+            Mode::Shared => highest <= grant.fence,
+            mode => unreachable!("{mode:?} is not drawn"),
+        };
+        if !is_through && Instant::now() < until {
+            let name = &self.name;
+            self.oracle().wrong(format!(
+                "{name}: a holder was refused by the store, which has seen {highest}: {grant:?}"
+            ));
+        }
+    }
+
+    fn note(&self, claim: &Claim, grant: &Grant, from: Instant, to: Instant) {
+        let held = Held {
+            fence: grant.fence,
+            mode: claim.mode,
+            from,
+            to: to.max(from),
+            entered: grant.entered,
+            who: self.name.clone(),
+        };
+        self.oracle().held(&grant.key, held);
+    }
+
+    fn release(&mut self, grant: &Grant, twice: bool) -> Result<Released, String> {
+        match &mut self.seat {
+            Seat::Native(seat) => seat.release(grant, twice),
+            Seat::Http(seat) => seat.release(grant, twice),
+        }
+    }
+
+    /// Repeats a request. The answer must equal the first, and be marked as a retry.
+    fn ask_again(&mut self, claim: &Claim, grant: &Grant, retry: &Retry, until: Instant) {
+        let ended = match (&mut self.seat, retry) {
+            (Seat::Native(seat), Retry::Native(again)) => seat.again(claim, again),
+            (Seat::Http(seat), Retry::Http(again)) => seat.again(claim, again),
+            (Seat::Native(_), Retry::Http(_)) | (Seat::Http(_), Retry::Native(_)) => {
+                unreachable!("a client retries its own requests")
+            }
+        };
+        let is_same = match &ended {
+            None => return,
+            Some(Ended::Granted(second)) => {
+                second.fence == grant.fence && second.token == grant.token && second.is_replayed
+            }
+            Some(Ended::Refused(_) | Ended::NoAnswer(_)) => false,
+        };
+        if is_same {
+            self.oracle().count("retried");
+        } else if Instant::now() < until {
+            self.oracle().wrong(format!(
+                "{}: {grant:?} was retried, and became {ended:?}",
+                self.name
+            ));
+        }
+    }
+
+    /// Waits until another holder has written, and then tries to write with the old fence.
+    fn come_too_late(&self, grant: &Grant, over: Instant) {
+        let until = over + LATE_PATIENCE;
+        while self.oracle().highest(&grant.key) <= grant.fence {
+            if Instant::now() > until || self.load.stop.load(Ordering::Relaxed) {
+                return;
+            }
+            thread::park_timeout(Duration::from_millis(5));
+        }
+        if self.oracle().write(&grant.key, grant.fence) {
+            self.oracle().wrong(format!(
+                "{}: a late write got through: {grant:?}",
+                self.name
+            ));
+        }
+        self.oracle().count("refused late");
+    }
+}
+
+fn lease(ttl: Duration) -> Life {
+    Life::Lease {
+        ttl_ms: u64::try_from(ttl.as_millis()).expect("it is short"),
+    }
+}

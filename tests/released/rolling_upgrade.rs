@@ -1,0 +1,187 @@
+//! Upgrades a cluster server by server, while old and new clients hold locks.
+
+use crate::program;
+use rustix::process::Signal;
+use std::path::Path;
+use std::process::Command;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread::JoinHandle;
+use std::time::Duration;
+use tenure_client::{Client, Fence, News, Options};
+use tenure_core::base::level::Level;
+use tenure_rt::block_on;
+use tenure_tests::http::Http;
+use tenure_tests::members::{Members, PATIENCE, wait_until};
+use tenure_tests::process::Process;
+use tenure_tests::release::Release;
+
+const SERVERS: usize = 3;
+
+#[test]
+fn a_cluster_is_upgraded_server_by_server() {
+    for release in Release::built() {
+        upgrade_from(&release.program());
+    }
+}
+
+fn upgrade_from(released: &Path) {
+    let mut members = Members::new(SERVERS);
+    for member in 1..=SERVERS {
+        start(&mut members, member, released);
+    }
+    let leader = members.leader(PATIENCE);
+    let mut old_client = holds(&members, released);
+    let held = fence(&members, "held");
+    let turns = Turns::begin(&members);
+    try_all(&mut members, released);
+    // The leader is upgraded last, so that it first decides for followers of the new version.
+    let others = (1..=SERVERS).filter(|member| *member != leader);
+    for member in others.chain([leader]) {
+        members.signal(member, Signal::TERM);
+        let (code, said) = members.ended(member);
+        assert_eq!(code, Some(0), "{said}");
+        members.start(member);
+        ready(&members, member);
+        if member == leader {
+            (1..=SERVERS).for_each(|member| await_latest_level(&members, member));
+        }
+        try_all(&mut members, released);
+    }
+    assert!(turns.end() > 0, "clients had their turns");
+    assert_eq!(fence(&members, "held"), held, "the lock was lost");
+    assert!(!old_client.is_over(), "{}", old_client.output());
+}
+
+pub(crate) fn start(members: &mut Members, member: usize, released: &Path) {
+    let mut serve = Command::new(released);
+    serve
+        .args(["serve", "--config"])
+        .arg(members.config_file(member));
+    members.start_by(member, &mut serve);
+}
+
+pub(crate) fn ready(members: &Members, member: usize) {
+    wait_until("it is ready", || {
+        let http = Http::connect(members.http(member), PATIENCE);
+        let ready = http.and_then(|mut http| http.ask("GET", "/readyz", &[], PATIENCE));
+        ready.is_ok_and(|answer| answer.status == 200)
+    });
+}
+
+pub(crate) fn await_latest_level(members: &Members, member: usize) {
+    wait_until("the level rises", || {
+        let http = Http::connect(members.http(member), PATIENCE);
+        let status = http.and_then(|mut http| http.ask("GET", "/v1/server", &[], PATIENCE));
+        status.is_ok_and(|status| status.json()["level"] == Level::LATEST.get())
+    });
+}
+
+/// Clients of both versions use every feature at each server, and no server reports a different
+/// state.
+fn try_all(members: &mut Members, released: &Path) {
+    for member in 1..=SERVERS {
+        ready(members, member);
+        program::run(members.client(member));
+        let one = members.client(member).to_string();
+        let ask = |words: &[&str]| {
+            let output = Command::new(released)
+                .args(words)
+                .args(["--endpoints", &one])
+                .output();
+            let output = output.expect("it runs");
+            assert!(output.status.success(), "{words:?} at {member}: {output:?}");
+            String::from_utf8(output.stdout).expect("it is text")
+        };
+        let token = ask(&["acquire", "old", "--ttl", "1m", "--value", "here"]);
+        ask(&["renew", "old", "--token", token.trim()]);
+        assert!(ask(&["show", "old"]).contains("here"));
+        ask(&["release", "old", "--token", token.trim()]);
+        // The exit code is 1 while the versions differ.
+        let mut doctor = Command::new(released);
+        let doctor = doctor.args(["doctor", "--endpoints", &one]).output();
+        let found = String::from_utf8(doctor.expect("it runs").stdout).expect("it is text");
+        let is_problem = |line: &&str| line.contains("✗") || line.contains("! warning");
+        let mut problems = found.lines().filter(is_problem);
+        assert!(found.contains("3 of 3 answer"), "{found}");
+        assert!(problems.all(|line| line.contains("versions")), "{found}");
+    }
+    members.leader(PATIENCE);
+    let state = |member| members.state(member, PATIENCE).expect("it answers");
+    wait_until("all have the same state", || {
+        let states = [1, 2, 3]
+            .map(state)
+            .map(|state| (state.applied, state.digest));
+        states.iter().all(|one| *one == states[0])
+    });
+}
+
+/// A client of the release that holds a lock all the time, and ends if it loses the lock.
+fn holds(members: &Members, released: &Path) -> Process {
+    let endpoints: Vec<String> = (1..=SERVERS)
+        .map(|member| members.client(member).to_string())
+        .collect();
+    let mut lock = Command::new(released);
+    lock.args([
+        "lock",
+        "held",
+        "--ttl",
+        "10s",
+        "--endpoints",
+        &endpoints.join(","),
+    ]);
+    let process = Process::start(lock.args(["--", "sh", "-c", "echo held; exec sleep 3600"]));
+    process.line(PATIENCE, "the lock", |line| (line == "held").then_some(()));
+    process
+}
+
+pub(crate) fn fence(members: &Members, lock: &str) -> u64 {
+    let target = format!("/v1/locks/{lock}");
+    let http = Http::connect(members.http(1), PATIENCE);
+    let shown = http.and_then(|mut http| http.ask("GET", &target, &[], PATIENCE));
+    let shown = shown.expect("it answers").json();
+    let fence = shown["holders"][0]["fence"].as_u64();
+    fence.unwrap_or_else(|| panic!("{lock} is held: {shown}"))
+}
+
+/// A client of this version that holds one lock, and takes another one again and again.
+struct Turns {
+    ends: Arc<AtomicBool>,
+    thread: JoinHandle<u64>,
+}
+
+impl Turns {
+    fn begin(members: &Members) -> Self {
+        let servers: Vec<String> = (1..=SERVERS)
+            .map(|member| members.client(member).to_string())
+            .collect();
+        let ends = Arc::<AtomicBool>::default();
+        let end = Arc::clone(&ends);
+        let work = async move {
+            let client = Client::connect(Options::new(servers)).expect("there are servers");
+            let lock = client
+                .lock("kept")
+                .ttl(Duration::from_secs(10))
+                .acquire()
+                .await;
+            let kept = lock.expect("it is free");
+            let (mut turns, mut last) = (0, Fence::default());
+            while !end.load(Ordering::Relaxed) {
+                let guard = client.lock("turns").acquire().await.expect("it is free");
+                assert!(guard.fence() > last, "fences rise");
+                last = guard.fence();
+                assert!(!guard.release().await.expect("it is held"));
+                turns += 1;
+            }
+            assert!(!matches!(kept.news(), News::Lost(_)), "{:?}", kept.news());
+            turns
+        };
+        let thread = std::thread::spawn(|| block_on(work).expect("the runtime starts"));
+        Self { ends, thread }
+    }
+
+    fn end(self) -> u64 {
+        self.ends.store(true, Ordering::Relaxed);
+        self.thread.join().expect("no lock was lost")
+    }
+}
