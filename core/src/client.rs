@@ -16,9 +16,9 @@ use crate::base::rng::Rng;
 use crate::base::time::HostTime;
 use crate::base::token::{ApiKey, PrivateKey};
 use crate::config::ConfigVersion;
-use crate::node::input::{Ask, Proof};
+use crate::node::input::{ClientRequest, Proof};
 use crate::protocol::command::Acquire;
-use crate::protocol::lock_set::Parts;
+use crate::protocol::lock_set::LockSet;
 use crate::wire::client::{ClientConnection, Rejection, ServerMessage};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
@@ -39,14 +39,14 @@ mod pending;
 mod request_ids;
 mod session;
 
-use held_grants::OwnGrant;
-use in_doubt::Unsettled;
+use held_grants::HeldGrant;
+use in_doubt::InDoubtRequests;
 use link::Link;
-use nearest_server::Nearest;
-use pending::{PendingRequest, Purpose};
+use nearest_server::NearestServer;
+use pending::{PendingRequest, RequestPurpose};
 use session::Session;
 
-pub use latency_probe::Probe;
+pub use latency_probe::LatencyProbe;
 pub use link::CONNECT_PATIENCE;
 
 /// The most calls that may wait for their answers. More are refused.
@@ -127,7 +127,7 @@ pub struct SessionSettings {
 
 /// A request of the caller.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Want {
+pub enum ClientCall {
     /// Take a lock and keep it until it is released or lost.
     Acquire {
         /// The claim.
@@ -148,7 +148,7 @@ pub enum Want {
         /// The fence of the grant.
         fence: Fence,
         /// Locks of the grant with their new modes. The grant's first lock must be among them.
-        parts: Parts,
+        parts: LockSet,
         /// How long the conversion may wait, in milliseconds.
         wait_ms: u64,
     },
@@ -167,7 +167,7 @@ pub enum Want {
     /// client holds the grant, it takes note: it stops relying on what it releases, and it goes on
     /// if a transfer is refused. A conversion to more gives a new grant, which belongs to the caller
     /// with its token.
-    Ask(Ask),
+    Ask(ClientRequest),
 }
 
 /// An event that the caller passes to the client.
@@ -182,7 +182,7 @@ pub enum Input {
         /// The caller's number for the call.
         call: CallId,
         /// The request.
-        want: Want,
+        want: ClientCall,
     },
     /// The caller gives a call up. A claim leaves its queue, and is released if it is granted all
     /// the same.
@@ -268,7 +268,7 @@ pub enum Output {
         /// The fence of the grant.
         fence: Fence,
         /// The news.
-        news: News,
+        news: GrantEvent,
     },
     /// The session ended without a request of the caller. All that it held is lost for the same
     /// reason.
@@ -277,7 +277,7 @@ pub enum Output {
 
 /// News about a grant.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum News {
+pub enum GrantEvent {
     /// The caller may rely on the grant until this time of its own clock. `None` means that it has
     /// no end.
     Until(Option<HostTime>),
@@ -363,7 +363,7 @@ pub struct Client {
     ids: u64,
     next_id: u64,
     link: Link,
-    nearest: Nearest,
+    nearest: NearestServer,
     session: Session,
     caller: ClientConnection,
     /// The newest version of the shared configuration that a server reported.
@@ -378,12 +378,12 @@ pub struct Client {
     unanswered: BTreeSet<RequestSeq>,
     next_seq: RequestSeq,
     /// Claims that were given up and whose outcome is unknown.
-    given_up: Unsettled,
+    given_up: InDoubtRequests,
     /// Releases of lost grants that a server may still hold.
-    letting_go: Unsettled,
+    letting_go: InDoubtRequests,
     /// Whether a request may be sent that waited for the end of another one.
     may_send: bool,
-    holds: BTreeMap<Fence, OwnGrant>,
+    holds: BTreeMap<Fence, HeldGrant>,
     /// The time before which nothing is due.
     wake: HostTime,
 }
@@ -407,7 +407,7 @@ impl Client {
             rng,
             next_id: 1,
             link,
-            nearest: Nearest::default(),
+            nearest: NearestServer::default(),
             session: Session::default(),
             caller: settings.caller(),
             settings,
@@ -419,8 +419,8 @@ impl Client {
             calls: BTreeMap::new(),
             unanswered: BTreeSet::new(),
             next_seq: RequestSeq::new(1),
-            given_up: Unsettled::default(),
-            letting_go: Unsettled::default(),
+            given_up: InDoubtRequests::default(),
+            letting_go: InDoubtRequests::default(),
             may_send: false,
             holds: BTreeMap::new(),
             wake: now,
@@ -480,9 +480,9 @@ impl Client {
         let is_later =
             |pending: &PendingRequest| pending.first_sent.is_none() && pending.again_at.is_some();
         let mut all = self.pending.values();
-        let may_open = |of: &PendingRequest| of.kind == Purpose::Open && of.may_be_done();
+        let may_open = |of: &PendingRequest| of.kind == RequestPurpose::Open && of.may_be_done();
         !all.any(|of| {
-            may_open(of) || (of.kind == Purpose::Quiet || of.gives_back()) && !is_later(of)
+            may_open(of) || (of.kind == RequestPurpose::Quiet || of.gives_back()) && !is_later(of)
         })
     }
 

@@ -1,6 +1,6 @@
 //! The configuration of the cluster: its members, zones, policy and rights.
 //!
-//! [`Shared`] is the configuration that all servers have in common. It begins with the operator's
+//! [`SharedConfig`] is the configuration that all servers have in common. It begins with the operator's
 //! list of members, changes only by entries of the log, and is part of the machine's state.
 //! [`Config`] is how one server sees it: the shared configuration, and which member it is.
 //!
@@ -23,18 +23,18 @@ mod membership;
 mod rights;
 mod shared;
 
-pub(crate) use admission::Admission;
+pub(crate) use admission::AdmissionRules;
 pub use admission::UsedInvite;
 pub use change::{AppliedChange, Change, ChangeConflict, Invite, Refused};
 pub use codec::FormError;
 pub use membership::{Membership, PlannedRole, Role, Seat};
 pub use rights::{
-    ApiKeyRecord, Enforcement, Identity, KeyHash, Locks, Principal, Reach, Right, Rights, Rule,
-    Unauthenticated, User, UserQuota, Verb, check_user,
+    ApiKeyRecord, Enforcement, Identity, KeyHash, Locks, PermittedLocks, Principal, Right, Rights,
+    Rule, Unauthenticated, User, UserQuota, Verb, check_user,
 };
 pub(crate) use rights::{UserLimits, command, service_of};
 pub(crate) use shared::check_zone_name;
-pub use shared::{Access, ConfigRelation, Policy, Quota, Shared, Zone};
+pub use shared::{Access, ConfigRelation, Policy, Quota, SharedConfig, Zone};
 
 // The order of the fields is their order in the encoded configuration: see `config/codec.rs`.
 /// One server of the cluster.
@@ -114,7 +114,7 @@ pub enum ConfigError {
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Config {
     me: NodeId,
-    shared: Shared,
+    shared: SharedConfig,
     /// The voters according to this server. While it applies the log, this may be the membership of
     /// an earlier or later epoch than that of `shared`.
     membership: Membership,
@@ -123,11 +123,11 @@ pub struct Config {
 impl Config {
     /// Checks the first configuration of a cluster, as its operator gave it. All members vote.
     pub fn new(cluster: ClusterId, me: NodeId, members: Vec<Member>) -> Result<Self, ConfigError> {
-        Self::of(me, Shared::genesis(cluster, members)?)
+        Self::of(me, SharedConfig::genesis(cluster, members)?)
     }
 
     /// The configuration `shared` as server `me` sees it.
-    pub fn of(me: NodeId, shared: Shared) -> Result<Self, ConfigError> {
+    pub fn of(me: NodeId, shared: SharedConfig) -> Result<Self, ConfigError> {
         let mut known = shared.members().iter().chain(shared.leaving());
         if !known.any(|member| member.node == me) {
             return Err(ConfigError::NotAMember { node: me });
@@ -138,7 +138,7 @@ impl Config {
 
     /// The configuration as a server sees it that uses `membership`. It may not be a member yet, or
     /// may have left.
-    pub const fn seen_by(me: NodeId, shared: Shared, membership: Membership) -> Self {
+    pub const fn seen_by(me: NodeId, shared: SharedConfig, membership: Membership) -> Self {
         Self {
             me,
             shared,
@@ -156,12 +156,12 @@ impl Config {
     }
 
     /// Replaces the shared configuration by a newer one.
-    pub fn learn(&mut self, shared: Shared) {
+    pub fn learn(&mut self, shared: SharedConfig) {
         self.shared = shared;
     }
 
     /// The configuration that all servers have in common.
-    pub const fn shared(&self) -> &Shared {
+    pub const fn shared(&self) -> &SharedConfig {
         &self.shared
     }
 

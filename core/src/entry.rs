@@ -92,7 +92,7 @@ pub enum EntryError {
 /// The beginning of a leadership. Everything that was chosen earlier under a lower ballot is below
 /// its slot, because the leader's quorum would have reported it otherwise.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq, Ord, PartialOrd, Serialize, Deserialize)]
-pub struct Start {
+pub struct LeadershipStart {
     /// The leader's ballot. Zero if no leader is known.
     pub ballot: Ballot,
     /// The slot of the leader's first own entry.
@@ -214,7 +214,7 @@ impl Entry {
     }
 
     /// The leadership that begins with this entry at `slot`, if it is a `LeaderStart`.
-    pub fn start_at(&self, slot: Slot) -> Option<Start> {
+    pub fn start_at(&self, slot: Slot) -> Option<LeadershipStart> {
         start_in(&self.bytes, slot)
     }
 
@@ -226,7 +226,7 @@ impl Entry {
 
 /// The leadership that begins with the encoded entry `bytes` at `slot`, if it is a `LeaderStart`.
 /// Reads only a few bytes of the entry.
-pub fn start_in(bytes: &[u8], slot: Slot) -> Option<Start> {
+pub fn start_in(bytes: &[u8], slot: Slot) -> Option<LeadershipStart> {
     let is_start = bytes.get(1) == Some(&LEADER_START);
     let command = Commands::of(bytes).next().filter(|_| is_start)?;
     let mut command = (command.len() == BALLOT_BYTES).then_some(command)?;
@@ -235,7 +235,7 @@ pub fn start_in(bytes: &[u8], slot: Slot) -> Option<Start> {
         round: Round::try_from(command.get_u64_le()).ok()?,
         node: NodeId::new(command.get_u64_le()),
     };
-    Some(Start { ballot, slot })
+    Some(LeadershipStart { ballot, slot })
 }
 
 /// Iterates over the commands of an entry.

@@ -31,26 +31,28 @@ use crate::base::ids::{Fence, NodeId, Seed, SessionId, Slot, TicketId, Version, 
 use crate::base::level::Level;
 use crate::base::limits;
 use crate::base::time::ClusterTime;
-use crate::collections::hash_index::Hasher;
+use crate::collections::hash_index::NameHasher;
 use crate::collections::table::Ref;
-use crate::config::{Membership, Role, Shared};
-use crate::entry::{Entry, EntryKind, Start};
+use crate::config::{Membership, Role, SharedConfig};
+use crate::entry::{Entry, EntryKind, LeadershipStart};
 use crate::protocol::answer::{Answer, Event, Refusal};
-use crate::protocol::log_codec::{self, Header};
+use crate::protocol::log_codec::{self, CommandHeader};
 use crate::protocol::u64_of;
-use access::recheck::Recheck;
+use access::recheck::RecheckPass;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 use delivery::applied_commands::AppliedCommands;
-use execute::level_upgrade::Upgrade;
+use execute::level_upgrade::UpgradeProgress;
 use expiry::budget::WorkBudget;
-use expiry::deferred_work::LeftOver;
-use limit::Reviews;
-use snapshot::Schedule;
-use store::records::{Grace, Lock, Zone};
-use store::{Grants, Items, Locks, Metadata, Queues, Requests, Rules, Sessions, Tickets, Users};
-use view::history::Histories;
-use work_queue::{Searches, Workers};
+use expiry::deferred_work::DeferredWork;
+use limit::LimitReviews;
+use snapshot::SnapshotSchedule;
+use store::records::{FailoverGrace, Lock, Zone};
+use store::{
+    Grants, Items, LimitRules, Locks, Metadata, Queues, Requests, Sessions, Tickets, Users,
+};
+use view::history::ZoneHistories;
+use work_queue::{SearchBudget, WaitingWorkers};
 
 mod access;
 mod delivery;
@@ -67,22 +69,22 @@ pub mod work_queue;
 
 pub use execute::dry_run::DryRun;
 pub use integrity::audit::Violation;
-pub(crate) use lock::lookup::Found;
-pub use lock::metadata::CardView;
-pub use snapshot::from_backup::{RestoreTimes, WrongClock};
+pub(crate) use lock::lookup::LockOwnerRef;
+pub use lock::metadata::MetadataView;
+pub use snapshot::from_backup::{RestoreClockError, RestoreTimes};
 pub(crate) use view::StoredLock;
-pub use view::contended::Contended;
+pub use view::contended::ContendedLock;
 pub(crate) use view::history::EventSearch;
-pub use view::history::{Claim, EventId, EventPage, Transition, What};
-pub use view::hold_times::Ended;
+pub use view::history::{Claim, EventId, EventPage, LockEvent, LockEventKind};
+pub use view::hold_times::EndedGrant;
 pub(crate) use view::live_holders::HolderSearches;
-pub use view::old_token_count::OlderCount;
-pub use view::position::PlaceView;
+pub use view::old_token_count::OldTokenCount;
+pub use view::position::PositionView;
 pub(crate) use view::read_budget::ReadBudget;
 pub use view::sessions::{SessionView, WaitingView};
 pub use view::verify::Verdict;
 pub use view::wait_for::{BlockedView, BlockerView};
-pub use view::{HolderView, LockView, TicketView, Used, WaiterView};
+pub use view::{HolderView, LockView, TicketView, WaiterView, ZoneUsage};
 
 /// The limits of a machine. They must be equal on all servers of a cluster, or their states would
 /// differ.
@@ -168,7 +170,7 @@ impl Default for Limits {
 /// It changes only when a server starts. Otherwise a server that is promoted would vote before it
 /// has the locks.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub enum Form {
+pub enum StateScope {
     /// The whole state.
     #[default]
     Full,
@@ -180,7 +182,7 @@ pub enum Form {
     Witness,
 }
 
-impl Form {
+impl StateScope {
     /// The form of `node`, where `membership` names the voters. A server without a vote keeps
     /// everything, also one that will become quorum-only. So the form follows from the voters in
     /// the superblock alone. A second source would have to agree with it through joins, promotions
@@ -196,7 +198,7 @@ impl Form {
 /// The replicated state: locks, their queues, sessions, and remembered answers.
 #[derive(Debug, Default)]
 pub struct Machine {
-    form: Form,
+    form: StateScope,
     level: Level,
     limits: Limits,
     applied: Slot,
@@ -204,17 +206,17 @@ pub struct Machine {
     digest: u64,
     /// Commands whose header could not be decoded.
     unreadable: u64,
-    grace: Grace,
+    grace: FailoverGrace,
     fence_floor: Fence,
     /// The latest leader whose start was applied.
-    started: Start,
-    shared: Shared,
+    started: LeadershipStart,
+    shared: SharedConfig,
     zones: BTreeMap<ZoneId, Zone>,
     command_ids: BTreeMap<NodeId, AppliedCommands>,
-    work: LeftOver,
-    recheck: Option<Recheck>,
+    work: DeferredWork,
+    recheck: Option<RecheckPass>,
     budget: WorkBudget,
-    snapshots: Schedule,
+    snapshots: SnapshotSchedule,
 
     locks: Locks,
     grants: Grants,
@@ -224,17 +226,17 @@ pub struct Machine {
     requests: Requests,
     metadata: Metadata,
     users: Users,
-    rules: Rules,
-    reviews: Reviews,
+    rules: LimitRules,
+    reviews: LimitReviews,
     items: Items,
-    workers: Workers,
-    searches: Searches,
+    workers: WaitingWorkers,
+    searches: SearchBudget,
 
-    upgrade: Upgrade,
+    upgrade: UpgradeProgress,
     /// The events of locks. They are not part of the agreed state.
-    histories: Histories,
+    histories: ZoneHistories,
     /// The grants that the last entry ended.
-    ended: Vec<Ended>,
+    ended: Vec<EndedGrant>,
 
     /// A buffer that every entry reuses.
     scratch: Vec<u8>,
@@ -244,7 +246,7 @@ pub struct Machine {
 
 /// The position of a command in the log. Everything that the command creates is named after it.
 #[derive(Clone, Copy, Debug)]
-struct Origin {
+struct LogPosition {
     slot: Slot,
     number: u32,
 }
@@ -258,7 +260,7 @@ const INDEX_BITS: u32 = 12;
 const SLOT_MAX: Slot = Slot::new(u64::MAX >> (INDEX_BITS + 1));
 const _: () = assert!(limits::ENTRY_COMMANDS_MAX <= 1 << INDEX_BITS);
 
-impl Origin {
+impl LogPosition {
     /// The first position in the next slot, which is above all positions used so far.
     const fn after(slot: Slot) -> Self {
         Self {
@@ -302,7 +304,7 @@ impl Machine {
 
     /// Sets the founding configuration of the cluster. Without it the cluster has no members.
     #[must_use]
-    pub fn in_cluster(self, genesis: Shared) -> Self {
+    pub fn in_cluster(self, genesis: SharedConfig) -> Self {
         assert!(
             self.applied == Slot::new(0),
             "a cluster begins before its first entry"
@@ -315,7 +317,7 @@ impl Machine {
 
     /// Sets how much of the state to keep, before the first entry.
     #[must_use]
-    pub fn in_form(self, form: Form) -> Self {
+    pub fn in_form(self, form: StateScope) -> Self {
         assert!(
             self.applied == Slot::new(0),
             "what was not kept from the beginning is not there later"
@@ -324,12 +326,12 @@ impl Machine {
     }
 
     /// How much of the state the machine keeps.
-    pub const fn form(&self) -> Form {
+    pub const fn form(&self) -> StateScope {
         self.form
     }
 
     /// The shared configuration at [`Self::applied`].
-    pub const fn shared(&self) -> &Shared {
+    pub const fn shared(&self) -> &SharedConfig {
         &self.shared
     }
 
@@ -340,7 +342,7 @@ impl Machine {
 
     /// Like [`Self::seeded`], with other limits than those of `base/limits.rs`.
     pub fn configured(limits: Limits, seed: Seed) -> Self {
-        let hasher = Hasher::new(seed);
+        let hasher = NameHasher::new(seed);
         Self {
             limits,
             locks: Locks::new(hasher),
@@ -349,7 +351,7 @@ impl Machine {
             requests: Requests::new(hasher),
             metadata: Metadata::new(hasher),
             users: Users::new(hasher),
-            rules: Rules::new(hasher),
+            rules: LimitRules::new(hasher),
             items: Items::new(hasher),
             ..Self::default()
         }
@@ -384,7 +386,7 @@ impl Machine {
     }
 
     /// The latest leader whose start was applied.
-    pub const fn started(&self) -> Start {
+    pub const fn started(&self) -> LeadershipStart {
         self.started
     }
 
@@ -453,7 +455,7 @@ impl Machine {
         self.started = self.started.max(entry.start_at(slot).unwrap_or_default());
         self.shared.forget_leaving();
         self.grace.leader_started(self.stamp, clock);
-        self.upgrade = Upgrade::default();
+        self.upgrade = UpgradeProgress::default();
         for note in entry.commands().skip(1) {
             self.on_start_note(note);
         }
@@ -466,7 +468,7 @@ impl Machine {
         slot: Slot,
         entry: &'a Entry,
         clock: ClusterTime,
-        later: &mut Vec<(Origin, Header<'a>)>,
+        later: &mut Vec<(LogPosition, CommandHeader<'a>)>,
         events: &mut Vec<Event>,
     ) {
         for (number, command) in (0..).zip(entry.commands()) {
@@ -484,11 +486,11 @@ impl Machine {
             {
                 continue;
             }
-            if self.form == Form::Witness && !header.is_configure() {
+            if self.form == StateScope::Witness && !header.is_configure() {
                 continue;
             }
             if !header.is_renewal() {
-                later.push((Origin { slot, number }, header));
+                later.push((LogPosition { slot, number }, header));
                 continue;
             }
             let answer = match header.decode() {

@@ -24,43 +24,43 @@ mod time_entries;
 mod watches;
 mod work_counter;
 
-pub use request::proof::{Proofs, Second, Secrets};
+pub use request::proof::{SecondKeyRole, Secrets, TokenAuthority};
 
 use crate::base::ids::{Ballot, Boot, Fence, NodeId, Seed, Slot, Tag, ZoneId};
 use crate::base::level::Level;
 use crate::base::limits;
 use crate::base::time::{ClusterTime, HostTime};
-use crate::config::{Config, Shared};
-use crate::machine::{self, Form, Machine};
+use crate::config::{Config, SharedConfig};
+use crate::machine::{self, Machine, StateScope};
 use crate::protocol::log_codec;
 use crate::replica::message::Message;
-use crate::replica::record::Recovered;
-pub use crate::replica::{Bounds, Load, Window};
+use crate::replica::record::RecoveredState;
 use crate::replica::{Effect, Replica};
+pub use crate::replica::{LogWindow, QueueUsage, ReplicaBounds};
 use alloc::string::String;
 use alloc::vec::Vec;
-use apply::budget::Applying;
+use apply::budget::ApplyProgress;
 use apply::digests::Digests;
 use bytes::Bytes;
-use input::{Input, Space};
-use level_upgrade::Levels;
-use output::{Failure, Halt, OperatorEvent, Output, Reply};
+use input::{DiskSpace, Input};
+use level_upgrade::LevelUpgrade;
+use output::{Failure, HaltReason, OperatorEvent, Output, Reply};
 use pending::PendingCommands;
-use pending::restart_cleanup::Earlier;
-use pending::session_connections::Attached;
-use reads::Reads;
+use pending::restart_cleanup::RestartCleanup;
+use pending::session_connections::AttachedSessions;
+use reads::PendingReads;
 use request::deadlines::EntryTimes;
-use request::leaderless::Led;
-use request::rate_limiter::{Alarms, Rates};
+use request::leaderless::LeaderStatus;
+use request::rate_limiter::{AlarmThrottle, RateLimiter};
 use request::readiness::PeerReports;
 use rights::CheckedSessions;
-use storage::backups::Backups;
-pub use storage::disk_reads::Budget;
+use storage::backups::PendingBackups;
+pub use storage::disk_reads::CatchUpBudget;
 use storage::disk_reads::DiskReads;
 use storage::outbox::Outbox;
-use storage::snapshots::{Restored, Snapshots};
+use storage::snapshots::{RestoredSnapshot, Snapshots};
 use watches::Watches;
-use work_counter::Work;
+use work_counter::WorkCounter;
 
 /// One server: consensus, locks and sessions together.
 #[derive(Debug)]
@@ -70,25 +70,25 @@ pub struct Node {
     now: HostTime,
     replica: Replica,
     machine: Machine,
-    applying: Applying,
+    applying: ApplyProgress,
     outbox: Outbox,
     pending: PendingCommands,
     entry_times: EntryTimes,
-    reads: Reads,
+    reads: PendingReads,
     disk_reads: DiskReads,
     snapshots: Snapshots,
-    backups: Backups,
+    backups: PendingBackups,
     readiness: PeerReports,
     digests: Digests,
     watches: Watches,
     /// Of zones, and of their users by name.
-    rates: Rates<(ZoneId, Bytes)>,
-    wrong_proofs: Alarms,
-    attached: Attached,
-    levels: Levels,
-    earlier: Earlier,
-    led: Led,
-    proofs: Proofs,
+    rates: RateLimiter<(ZoneId, Bytes)>,
+    wrong_proofs: AlarmThrottle,
+    attached: AttachedSessions,
+    levels: LevelUpgrade,
+    earlier: RestartCleanup,
+    led: LeaderStatus,
+    proofs: TokenAuthority,
     /// The IDs of the authorities whose API keys are accepted. If there are none, all are.
     authorities: Vec<String>,
     /// The agreed time at which the next API key expires.
@@ -98,33 +98,33 @@ pub struct Node {
     effects: Vec<Effect>,
     /// The host's list of outputs during a step. Empty between steps.
     out: Vec<Output>,
-    limits: Limits,
+    limits: NodeLimits,
     /// The seed of the machine's hash indexes.
     seed: Seed,
     halted: bool,
-    work: Work,
+    work: WorkCounter,
 }
 
 /// Limits of a server. The simulator makes them tiny.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Limits {
+pub struct NodeLimits {
     /// Limits of the machine. All servers of a cluster must have the same, or their states would
     /// differ.
     pub machine: machine::Limits,
     /// How many decided entries stay in memory.
-    pub window: Window,
+    pub window: LogWindow,
     /// How fast peers that catch up are served.
-    pub budget: Budget,
+    pub budget: CatchUpBudget,
     /// Limits of the replica's queues and frames. All servers of a cluster have the same.
-    pub bounds: Bounds,
+    pub bounds: ReplicaBounds,
     /// Limits of the queues for this server's own callers.
-    pub queues: Queues,
+    pub queues: QueueLimits,
 }
 
 /// Lengths of the queues that a server keeps for its own callers. When one is full, callers get
 /// [`Failure::Busy`]. Commands and waiters have a [reserve](crate::collections::fair_queue::has_room) beyond that.
 #[derive(Clone, Copy, Debug)]
-pub struct Queues {
+pub struct QueueLimits {
     /// Requests that wait for the log.
     pub commands: usize,
     /// Callers that wait for a ticket.
@@ -139,7 +139,7 @@ pub struct Queues {
     pub watches: usize,
 }
 
-impl Default for Queues {
+impl Default for QueueLimits {
     fn default() -> Self {
         Self {
             commands: limits::PENDING_MAX,
@@ -154,14 +154,14 @@ impl Default for Queues {
 
 /// The initial state of a cluster.
 #[derive(Clone, Debug)]
-pub struct Origin {
+pub struct InitialState {
     /// The first configuration. It is the same on all servers, also on those that join later.
-    pub genesis: Shared,
+    pub genesis: SharedConfig,
     /// The first fence is higher than this (rule 31: unix seconds << 20).
     pub fence_floor: Fence,
 }
 
-impl Origin {
+impl InitialState {
     /// The initial state of a cluster that begins with `config`.
     pub fn of(config: &Config, fence_floor: Fence) -> Self {
         Self {
@@ -173,7 +173,7 @@ impl Origin {
 
 /// The state of a server as it knows it. Other servers may already know newer facts.
 #[derive(Clone, Copy, Debug)]
-pub struct View<'a> {
+pub struct NodeView<'a> {
     /// `leader`, `follower`, `candidate` or `polling`.
     pub role: &'static str,
     /// The leader, if this server knows one.
@@ -221,9 +221,9 @@ impl Node {
     /// used only once in the life of a cluster. `seed` randomizes the election timeouts.
     pub fn boot(
         config: &Config,
-        origin: Origin,
-        recovered: Recovered,
-        snapshot: Option<Restored>,
+        origin: InitialState,
+        recovered: RecoveredState,
+        snapshot: Option<RestoredSnapshot>,
         secrets: &Secrets,
         seed: Seed,
         now: HostTime,
@@ -232,7 +232,7 @@ impl Node {
         let start_note = log_codec::encode_start(origin.fence_floor, Level::LATEST);
         let mut snapshots = Snapshots::new(None);
         let mut replica = Replica::boot(config.clone(), recovered, seed, start_note, now);
-        let form = Form::of(replica.config().membership(), config.me());
+        let form = StateScope::of(replica.config().membership(), config.me());
         let mut machine = Machine::seeded(seed).in_cluster(origin.genesis);
         machine = machine.in_form(form);
         if let Some(restored) = snapshot {
@@ -252,7 +252,7 @@ impl Node {
             machine = found;
             replica.hear_applied(machine.stamp(), machine.started());
             replica.end_epoch(machine.shared().membership());
-        } else if form == Form::Full {
+        } else if form == StateScope::Full {
             machine.expect(log_bytes);
         }
         let (config, decided) = (replica.config().clone(), replica.decided());
@@ -261,35 +261,35 @@ impl Node {
             "an epoch began here when all of the one before was durable (rule 29)"
         );
         let mut node = Self {
-            levels: Levels::new(machine.level()),
+            levels: LevelUpgrade::new(machine.level()),
             replica,
             machine,
-            applying: Applying::default(),
+            applying: ApplyProgress::default(),
             outbox: Outbox::new(promised),
             pending: PendingCommands::new(config.me(), boot),
             entry_times: EntryTimes::default(),
-            reads: Reads::new(boot),
-            disk_reads: DiskReads::new(Budget::default(), decided, now),
+            reads: PendingReads::new(boot),
+            disk_reads: DiskReads::new(CatchUpBudget::default(), decided, now),
             snapshots,
-            backups: Backups::default(),
+            backups: PendingBackups::default(),
             readiness: PeerReports::new(decided),
             digests: Digests::default(),
             watches: Watches::default(),
-            rates: Rates::default(),
-            wrong_proofs: Alarms::default(),
-            attached: Attached::default(),
-            earlier: Earlier::default(),
-            led: Led::default(),
-            proofs: Proofs::new(secrets),
+            rates: RateLimiter::default(),
+            wrong_proofs: AlarmThrottle::default(),
+            attached: AttachedSessions::default(),
+            earlier: RestartCleanup::default(),
+            led: LeaderStatus::default(),
+            proofs: TokenAuthority::new(secrets),
             authorities: Vec::new(),
             next_key_expiry: ClusterTime::ZERO,
             checked_sessions: CheckedSessions::default(),
             effects: Vec::new(),
             out: Vec::new(),
-            limits: Limits::default(),
+            limits: NodeLimits::default(),
             seed,
             halted: false,
-            work: Work::default(),
+            work: WorkCounter::default(),
             config,
             boot,
             now,
@@ -303,7 +303,7 @@ impl Node {
     /// Replaces the limits of `base/limits.rs`, before the first step. If the server has a snapshot,
     /// that must have been restored with the same limits.
     #[must_use]
-    pub fn with_limits(mut self, limits: Limits) -> Self {
+    pub fn with_limits(mut self, limits: NodeLimits) -> Self {
         if self.replica.snapshot().is_none() {
             let (genesis, form) = (self.machine.shared().clone(), self.machine.form());
             let machine = Machine::configured(limits.machine, self.seed);
@@ -354,8 +354,8 @@ impl Node {
     }
 
     /// The state of this server as it knows it.
-    pub fn view(&self) -> View<'_> {
-        View {
+    pub fn view(&self) -> NodeView<'_> {
+        NodeView {
             role: self.replica.role_name(),
             leader: self.replica.leader(),
             ballot: self.replica.ballot(),
@@ -366,7 +366,7 @@ impl Node {
             machine: &self.machine,
             time: self.agreed_time(),
             agreeing: self.digests.agreeing(),
-            gives_locks: self.not_ready().is_none() && self.replica.space() == Space::Enough,
+            gives_locks: self.not_ready().is_none() && self.replica.space() == DiskSpace::Enough,
             waits_since: self.pending.oldest(),
             queued: [
                 self.pending.commands(),
@@ -556,7 +556,7 @@ impl Node {
             Effect::Reverted { peer, acked, upto } => {
                 self.report(OperatorEvent::Reverted { peer, acked, upto })
             }
-            Effect::TwoValues { slot, ballot } => self.halt(Halt::TwoValues { slot, ballot }),
+            Effect::TwoValues { slot, ballot } => self.halt(HaltReason::TwoValues { slot, ballot }),
         }
     }
 
@@ -573,7 +573,7 @@ impl Node {
         self.out.push(Output::Event(event));
     }
 
-    fn halt(&mut self, reason: Halt) {
+    fn halt(&mut self, reason: HaltReason) {
         self.halted = true;
         self.out.push(Output::Halt { reason });
     }

@@ -2,12 +2,13 @@
 
 use crate::base::ids::{Fence, ZoneId};
 use crate::base::time::ClusterTime;
-use crate::config::Reach;
+use crate::config::PermittedLocks;
 pub use crate::machine::limit::LimitView;
 pub use crate::machine::work_queue::{ItemFailure, ItemState, ItemView, QueueView};
 pub use crate::machine::{
-    BlockedView, BlockerView, CardView, Claim, DryRun, EventId, EventPage, HolderView, LockView,
-    PlaceView, SessionView, Transition, Used, Verdict, WaiterView, WaitingView, What,
+    BlockedView, BlockerView, Claim, DryRun, EventId, EventPage, HolderView, LockEvent,
+    LockEventKind, LockView, MetadataView, PositionView, SessionView, Verdict, WaiterView,
+    WaitingView, ZoneUsage,
 };
 use crate::machine::{Machine, ReadBudget};
 use crate::protocol::key::{Key, is_reserved};
@@ -21,7 +22,7 @@ pub use event_query::{EventQuery, Scope, event_page};
 pub use limits_and_queues::{ItemQuery, LimitQuery, Paging, RowPage, items, limits};
 pub(crate) use lock_list::len_of_lock;
 pub use order::Order;
-pub(crate) use reader::{Progress, Reader};
+pub(crate) use reader::{QueryProgress, QueryReader};
 pub use session_query::{SessionContents, SessionPage, SessionQuery, TicketPage, TicketQuery};
 
 mod event_query;
@@ -90,9 +91,9 @@ pub struct Listing {
 /// neither skipped nor repeated. If the queues determine the order, this holds for each lock whose
 /// own queue did not change.
 pub fn list(machine: &Machine, zone: ZoneId, listing: &Listing, now: ClusterTime) -> Page {
-    let sight = Reach::ALL;
-    let reader = Reader::new(machine, zone, &sight, now);
-    Progress::at_once(|progress, budget| reader.locks(listing, progress, budget))
+    let sight = PermittedLocks::ALL;
+    let reader = QueryReader::new(machine, zone, &sight, now);
+    QueryProgress::at_once(|progress, budget| reader.locks(listing, progress, budget))
 }
 
 /// How often a selector reads a key at most, if there is one.

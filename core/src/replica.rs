@@ -45,37 +45,37 @@ pub mod quorum;
 pub mod record;
 mod snapshot_transfer;
 
-pub use bounds::Bounds;
-pub use effect::{Effect, FetchedChunk, Until};
-pub use log::Window;
-pub use memory_use::Load;
+pub use bounds::ReplicaBounds;
+pub use effect::{DurabilityBarrier, Effect, FetchedChunk};
+pub use log::LogWindow;
+pub use memory_use::QueueUsage;
 
 use crate::base::ids::{Ballot, Boot, NodeId, RecordNo, Seed, Slot};
 use crate::base::rng::Rng;
 use crate::base::time::{ClusterTime, HostTime};
 use crate::collections::fair_queue::Lane;
-use crate::config::{Config, Shared};
-use crate::entry::{Entry, Start};
+use crate::config::{Config, SharedConfig};
+use crate::entry::{Entry, LeadershipStart};
 use acceptor::deferred_sync::DeferredSync;
 use acceptor::durable_slot::DurableSlot;
-use acceptor::{Accept, Acceptor};
+use acceptor::{AcceptHeader, Acceptor};
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use bytes::Bytes;
 use catchup::CatchUp;
 use election::ElectionState;
-use election::candidate::{Polling, Preparing};
+use election::candidate::{PreVoteRound, Preparing};
 use epochs::EpochChange;
-use fitness::{DiskPace, Fitness, Space};
-use heartbeats::{Pong, Rounds};
+use fitness::{DiskLatency, DiskSpace, Fitness};
+use heartbeats::{PingRounds, Pong};
 use leader::read_index::ReadQueue;
 use leader::transfer::LeaderHistory;
-use leader::{LaneAndCost, Leading};
+use leader::{LaneAndCost, LeaderState};
 use log::MemoryLog;
-use message::{Digest, Message, Proposal};
+use message::{Message, Proposal, StateDigest};
 use quorum::PromisePart;
-use record::Recovered;
+use record::RecoveredState;
 use snapshot_transfer::SnapshotTransfer;
 
 /// What this server knows of a peer.
@@ -99,14 +99,14 @@ struct Peer {
 #[derive(Clone, Debug)]
 enum Role {
     Following,
-    Polling(Polling),
+    Polling(PreVoteRound),
     Preparing(Preparing),
-    Leading(Box<Leading>),
+    Leading(Box<LeaderState>),
 }
 
 impl Role {
     /// The leader's state, if this server leads.
-    fn leading(&self) -> Option<&Leading> {
+    fn leading(&self) -> Option<&LeaderState> {
         match self {
             Self::Leading(leading) => Some(leading),
             Self::Following | Self::Polling(_) | Self::Preparing(_) => None,
@@ -123,7 +123,7 @@ pub struct Replica {
     role: Role,
     acceptor: Acceptor,
     log: MemoryLog,
-    bounds: Bounds,
+    bounds: ReplicaBounds,
     /// The last record that was appended, and the last that is known to be durable.
     records: RecordNo,
     durable: RecordNo,
@@ -132,9 +132,9 @@ pub struct Replica {
     peers: BTreeMap<NodeId, Peer>,
     election: ElectionState,
     leader_history: LeaderHistory,
-    rounds: Rounds,
+    rounds: PingRounds,
     /// The digest of this server's state, sent with pings so that peers can compare it with theirs.
-    digest: Option<Digest>,
+    digest: Option<StateDigest>,
     reads: ReadQueue,
     catchup: CatchUp,
     transfer: SnapshotTransfer,
@@ -143,8 +143,8 @@ pub struct Replica {
     /// The payload of this server's `LeaderStart` entries. Only the machine understands it.
     start_note: Bytes,
     /// Free space and latency of this server's disk.
-    space: Space,
-    disk: DiskPace,
+    space: DiskSpace,
+    disk: DiskLatency,
     epoch_change: EpochChange,
     /// Whether this server was asked to stop. It then hands its lead over.
     stops: bool,
@@ -157,7 +157,7 @@ impl Replica {
     /// Creates a replica from what the disk remembers. `seed` randomizes the election timeouts.
     pub fn boot(
         mut config: Config,
-        recovered: Recovered,
+        recovered: RecoveredState,
         seed: Seed,
         start_note: Bytes,
         now: HostTime,
@@ -182,21 +182,21 @@ impl Replica {
             durable_slot: DurableSlot::new(log.decided()),
             deferred: DeferredSync::default(),
             log,
-            bounds: Bounds::default(),
+            bounds: ReplicaBounds::default(),
             records: RecordNo::new(0),
             durable: RecordNo::new(0),
             peers,
             election,
             leader_history: LeaderHistory::default(),
-            rounds: Rounds::new(recovered.boot, now),
+            rounds: PingRounds::new(recovered.boot, now),
             digest: None,
             reads: ReadQueue::default(),
             catchup: CatchUp::new(now),
             transfer: SnapshotTransfer::default(),
             forwards: Vec::new(),
             start_note,
-            space: Space::default(),
-            disk: DiskPace::default(),
+            space: DiskSpace::default(),
+            disk: DiskLatency::default(),
             epoch_change: EpochChange::default(),
             stops: false,
             told: None,
@@ -207,7 +207,7 @@ impl Replica {
     }
 
     /// Takes over a new version of the shared configuration. The voters change only with the epoch.
-    pub fn learn_shared(&mut self, shared: Shared) {
+    pub fn learn_shared(&mut self, shared: SharedConfig) {
         self.config.learn(shared);
         self.meet_peers();
     }
@@ -297,7 +297,7 @@ impl Replica {
             Message::Promise { ballot, first, next, decided, heard, started, reports } =>
                 self.on_promise(from, ballot, PromisePart { first, next, decided, heard, started, reports }, out),
             Message::Accept { ballot, base, first, entries, commit } =>
-                self.on_accept(from, Accept { ballot, base, first, commit }, entries, out),
+                self.on_accept(from, AcceptHeader { ballot, base, first, commit }, entries, out),
             Message::Accepted { ballot, upto } => self.on_accepted(from, ballot, upto, out),
             Message::Nack { ballot, promised, want } =>
                 self.on_nack(from, ballot, promised, want, out),
@@ -362,7 +362,7 @@ impl Replica {
     /// Tells the replica that the log is applied up to an entry with this stamp, so agreed time
     /// goes on from there (rule 19). `started` names the latest leader that began in the applied
     /// log.
-    pub fn hear_applied(&mut self, stamp: ClusterTime, started: Start) {
+    pub fn hear_applied(&mut self, stamp: ClusterTime, started: LeadershipStart) {
         self.log.hear_start(Some(started));
         self.election.settle(stamp);
         if let Role::Leading(leading) = &mut self.role {
@@ -371,7 +371,7 @@ impl Replica {
     }
 
     /// Sets the digest of this server's state that the next pings carry.
-    pub const fn tell_digest(&mut self, digest: Digest) {
+    pub const fn tell_digest(&mut self, digest: StateDigest) {
         self.digest = Some(digest);
     }
 
@@ -459,7 +459,7 @@ impl Replica {
     }
 
     /// Replaces the default bounds of `base/limits.rs`.
-    pub fn bound(&mut self, window: Window, bounds: Bounds) {
+    pub fn bound(&mut self, window: LogWindow, bounds: ReplicaBounds) {
         self.log.bound_window(window);
         self.bounds = bounds;
     }

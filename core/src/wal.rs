@@ -20,7 +20,7 @@
 //! The disk's side must keep four rules, because recovery relies on them:
 //! 1. A group's bytes are handed to the disk only when every group before it was synced.
 //! 2. A segment was all zero, and synced, before the first group was stored in it.
-//! 3. What [`recovery::Tail`] asks for is done and synced before the server sends anything that
+//! 3. What [`recovery::LogTail`] asks for is done and synced before the server sends anything that
 //!    relies on the recovered log.
 //! 4. A snapshot gets its name only when all of it is durable. A segment is removed only when a
 //!    superblock that no longer counts it is durable.
@@ -81,12 +81,12 @@ impl LogIdentity {
 
 /// The sizes of new segments.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Sizes {
+pub struct SegmentSizes {
     first: u64,
     rest: u64,
 }
 
-impl Default for Sizes {
+impl Default for SegmentSizes {
     fn default() -> Self {
         Self {
             first: FIRST_SEGMENT_BYTES,
@@ -95,7 +95,7 @@ impl Default for Sizes {
     }
 }
 
-impl Sizes {
+impl SegmentSizes {
     /// `first` is the size of the first segment, and `rest` the size that later ones grow to, in
     /// bytes. Both are multiples of [`SECTOR_BYTES`] and at least [`SEGMENT_BYTES_MIN`].
     pub const fn new(first: u64, rest: u64) -> Self {

@@ -17,17 +17,17 @@ use tenure_core::base::rng::Rng;
 use tenure_core::base::time::ClusterTime;
 use tenure_core::config::bootstrap::{BootstrapRecord, Founders};
 use tenure_core::config::{
-    Access, Change, Enforcement, KeyHash, Locks, Member, Policy, Quota, Right, Role, Rule, Shared,
-    UserQuota, Verb,
+    Access, Change, Enforcement, KeyHash, Locks, Member, Policy, Quota, Right, Role, Rule,
+    SharedConfig, UserQuota, Verb,
 };
 use tenure_core::entry::{Entry, EntryKind};
 use tenure_core::protocol::command::{
-    Acquire, Client, Command, CommandId, Life, Mode, Operation, Validity,
+    Acquire, Command, CommandId, Lifetime, Mode, Operation, RetryIdentity, Validity,
 };
 use tenure_core::protocol::key::{Key, path_prefix};
-use tenure_core::protocol::lock_set::Parts;
+use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::protocol::log_codec;
-use tenure_core::wal::snapshot::Encoder;
+use tenure_core::wal::snapshot::SnapshotEncoder;
 
 const SESSION: SessionId = SessionId::new(0x55);
 
@@ -158,7 +158,7 @@ fn limits_and_queues() -> io::Result<()> {
 fn snapshot_files() -> io::Result<()> {
     let cluster = ClusterId(*b"0123456789abcdef");
     let file = |chunks: &[&[u8]]| {
-        let (mut encoder, mut file) = Encoder::begin(cluster, Slot::new(7));
+        let (mut encoder, mut file) = SnapshotEncoder::begin(cluster, Slot::new(7));
         for chunk in chunks {
             file.extend_from_slice(&encoder.chunk(chunk));
             file.extend_from_slice(chunk);
@@ -188,15 +188,15 @@ fn operations() -> Vec<(&'static str, Operation)> {
     let (ticket, session, fence) = (TicketId::new(12), SESSION, Fence::new(17));
     let acquire = |mode, life, wait_ms| {
         let holder = Bytes::from_static(b"alice");
-        Operation::Acquire(Acquire { wait_ms, holder, reentrant: life == Life::Session, ..Acquire::of(Parts::one(key.clone(), mode), life) })
+        Operation::Acquire(Acquire { wait_ms, holder, reentrant: life == Lifetime::Session, ..Acquire::of(LockSet::one(key.clone(), mode), life) })
     };
-    let lease = Life::Lease { ttl_ms: 10_000 };
+    let lease = Lifetime::Lease { ttl_ms: 10_000 };
     let identifier = Bytes::from_static(b"host-7");
     vec![
         ("acquire", acquire(Mode::Exclusive, lease, 0)),
         ("acquire_permits", acquire(Mode::Permits { n: 2, capacity: 5 }, lease, 0)),
-        ("acquire_wait", acquire(Mode::Shared, Life::Static, 30_000)),
-        ("acquire_session", acquire(Mode::Shared, Life::Session, 0)),
+        ("acquire_wait", acquire(Mode::Shared, Lifetime::Static, 30_000)),
+        ("acquire_session", acquire(Mode::Shared, Lifetime::Session, 0)),
         ("release", Operation::Release { key: key.clone(), fence, all: false }),
         ("release_all", Operation::Release { key: key.clone(), fence, all: true }),
         ("renew", Operation::Renew { key: key.clone(), fence, ttl_ms: None }),
@@ -213,9 +213,9 @@ fn operations() -> Vec<(&'static str, Operation)> {
 /// One command of each kind, and entries with them.
 fn command() -> io::Result<()> {
     let clients = [
-        Client::Key(RequestId::new(1 << 100)),
-        Client::None,
-        Client::Session {
+        RetryIdentity::Key(RequestId::new(1 << 100)),
+        RetryIdentity::None,
+        RetryIdentity::Session {
             id: SESSION,
             seq: RequestSeq::new(300),
             done_through: RequestSeq::new(299),
@@ -265,7 +265,7 @@ fn config() -> io::Result<()> {
         ..Member::default()
     };
     let cluster = ClusterId(*b"0123456789abcdef");
-    let genesis = Shared::genesis(cluster, (1..=3).map(member).collect());
+    let genesis = SharedConfig::genesis(cluster, (1..=3).map(member).collect());
     let mut shared = genesis.expect("three members can form a cluster");
     write("config", "founded", &shared.encode())?;
     write("config", "voters", &shared.membership().encode())?;

@@ -2,11 +2,11 @@
 
 /// Reads choices from the front of an input. At its end all choices are zero.
 #[derive(Debug)]
-pub(crate) struct Draw<'a> {
+pub(crate) struct Choices<'a> {
     rest: &'a [u8],
 }
 
-impl<'a> Draw<'a> {
+impl<'a> Choices<'a> {
     pub(crate) const fn new(input: &'a [u8]) -> Self {
         Self { rest: input }
     }

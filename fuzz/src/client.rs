@@ -1,16 +1,16 @@
 //! The native protocol between a client and a server, from both ends.
 
-use crate::choices::Draw;
+use crate::choices::Choices;
 use crate::memory_limit;
 use bytes::BytesMut;
 use tenure_core::base::ids::{ClusterId, NodeId, RequestId, SessionId};
 use tenure_core::config::{Config, Member, Principal};
-use tenure_core::node::input::{Ask, Token};
+use tenure_core::node::input::{ClientRequest, Token};
 use tenure_core::node::output::{Failure, Reply};
-use tenure_core::protocol::command::Client;
+use tenure_core::protocol::command::RetryIdentity;
 use tenure_core::wire::client::{
-    AnswerError, Asked, ClientConnection, Heard, REQUESTS_MAX, ReadPoint, ServerConnection,
-    ServerMessage, StreamError,
+    AnswerError, ClientConnection, IncomingRequest, REQUESTS_MAX, ReadPoint, Response,
+    ServerConnection, ServerMessage, StreamError,
 };
 
 /// The memory limit, as a multiple of the input. The worst case is a command of two bytes that gets
@@ -43,11 +43,11 @@ fn server(config: &Config) -> ServerConnection {
     let mut out = BytesMut::new();
     let mut server = ServerConnection::new(Principal::Local, config, &mut out);
     let mut said = BytesMut::from(&b"\x20\x02\0\0\0\x3f"[..]);
-    let ask = Ask::Resume {
+    let ask = ClientRequest::Resume {
         session: SESSION,
         secret: Token([3; 32]),
     };
-    ClientConnection::default().ask(ID, &Client::None, &ask, &mut said);
+    ClientConnection::default().ask(ID, &RetryIdentity::None, &ask, &mut said);
     said.extend_from_slice(b"\x20\x02\0\0\0\0");
     let mut asked = Vec::new();
     let read = server.read(config, &mut said, &mut asked, &mut out);
@@ -58,13 +58,13 @@ fn server(config: &Config) -> ServerConnection {
 
 /// The result of reading a client's bytes.
 #[derive(Debug, PartialEq)]
-struct Understood {
-    asked: Vec<Asked>,
+struct DecodedRequests {
+    asked: Vec<IncomingRequest>,
     answered: BytesMut,
     end: Result<(), StreamError>,
 }
 
-fn understand(config: &Config, server: &mut ServerConnection, pieces: &[&[u8]]) -> Understood {
+fn understand(config: &Config, server: &mut ServerConnection, pieces: &[&[u8]]) -> DecodedRequests {
     let (mut asked, mut answered) = (Vec::new(), BytesMut::new());
     let (mut buffer, mut end) = (BytesMut::new(), Ok(()));
     for piece in pieces {
@@ -77,7 +77,7 @@ fn understand(config: &Config, server: &mut ServerConnection, pieces: &[&[u8]]) 
     if end.is_ok() {
         waits_for_little(&buffer);
     }
-    Understood {
+    DecodedRequests {
         asked,
         answered,
         end,
@@ -107,7 +107,7 @@ fn waits_for_little(rest: &[u8]) {
 /// Reads `bytes` as the input of a server. The first byte chooses the size of the pieces in which
 /// they arrive.
 pub fn requests(bytes: &[u8]) {
-    let mut draw = Draw::new(bytes);
+    let mut draw = Choices::new(bytes);
     let piece = 1 + draw.below(64);
     let stream = draw.rest();
     let config = config();
@@ -151,13 +151,13 @@ pub fn requests(bytes: &[u8]) {
 }
 
 /// Checks that a client of this version could have sent the request.
-fn say_again(config: &Config, one: &Asked) {
+fn say_again(config: &Config, one: &IncomingRequest) {
     // The zone, the user and the trace stay for a whole connection.
     let (client, ask) = (&one.request.client, within_its_zone(&one.request.ask));
-    if matches!(ask, Ask::Me) {
+    if matches!(ask, ClientRequest::Me) {
         return; // it has the hash of an API key alone
     }
-    let id = if let Client::Key(key) = client {
+    let id = if let RetryIdentity::Key(key) = client {
         *key
     } else {
         ID
@@ -171,8 +171,8 @@ fn say_again(config: &Config, one: &Asked) {
     assert!(again.answered.is_empty(), "and it is right");
 }
 
-fn within_its_zone(ask: &Ask) -> &Ask {
-    if let Ask::Elsewhere { ask, .. } = ask {
+fn within_its_zone(ask: &ClientRequest) -> &ClientRequest {
+    if let ClientRequest::Elsewhere { ask, .. } = ask {
         ask
     } else {
         ask
@@ -181,12 +181,12 @@ fn within_its_zone(ask: &Ask) -> &Ask {
 
 /// The result of reading a server's bytes.
 #[derive(Debug, PartialEq)]
-struct Listened {
-    heard: Vec<Heard>,
+struct DecodedResponses {
+    heard: Vec<Response>,
     end: Result<(), AnswerError>,
 }
 
-fn listen(pieces: &[&[u8]]) -> Listened {
+fn listen(pieces: &[&[u8]]) -> DecodedResponses {
     let (mut caller, mut buffer) = (ClientConnection::default(), BytesMut::new());
     let mut heard = Vec::new();
     for piece in pieces {
@@ -197,19 +197,19 @@ fn listen(pieces: &[&[u8]]) -> Listened {
                 Ok(None) => break,
                 Err(error) => {
                     let end = Err(error);
-                    return Listened { heard, end };
+                    return DecodedResponses { heard, end };
                 }
             }
         }
     }
     let end = Ok(());
-    Listened { heard, end }
+    DecodedResponses { heard, end }
 }
 
 /// Reads `bytes` as the input of a client. The first byte chooses the size of the pieces in which
 /// they arrive.
 pub fn answers(bytes: &[u8]) {
-    let mut draw = Draw::new(bytes);
+    let mut draw = Choices::new(bytes);
     let piece = 1 + draw.below(64);
     let stream = draw.rest();
     let whole = memory_limit::within(stream.len(), TIMES, || listen(&[stream]));
@@ -291,7 +291,7 @@ fn resay(message: &ServerMessage) -> Option<ServerMessage> {
     let config = config();
     let mut server = server(&config);
     let mut said = BytesMut::new();
-    ClientConnection::default().ask(ID, &Client::None, &Ask::Servers, &mut said);
+    ClientConnection::default().ask(ID, &RetryIdentity::None, &ClientRequest::Servers, &mut said);
     let asked = understand(&config, &mut server, &[&said]).asked;
     let mut out = BytesMut::new();
     assert!(server.reply(&config, asked[0].number, &reply, &mut out));

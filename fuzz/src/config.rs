@@ -4,7 +4,7 @@
 use crate::memory_limit;
 use tenure_core::base::hash::hash64;
 use tenure_core::config::bootstrap::BootstrapRecord;
-use tenure_core::config::{Membership, Shared};
+use tenure_core::config::{Membership, SharedConfig};
 
 /// The memory limit, as a multiple of the input. The worst case is a change in the history, which
 /// may have two bytes.
@@ -12,9 +12,9 @@ const TIMES: u64 = 512;
 
 /// Reads `bytes` as a configuration, as the voters of an epoch, and as the record of a founding.
 pub fn config(bytes: &[u8]) {
-    let shared = memory_limit::within(bytes.len(), TIMES, || Shared::parse(bytes));
+    let shared = memory_limit::within(bytes.len(), TIMES, || SharedConfig::parse(bytes));
     if let Ok(shared) = shared {
-        assert_eq!(Shared::parse(&shared.encode()).as_ref(), Ok(&shared));
+        assert_eq!(SharedConfig::parse(&shared.encode()).as_ref(), Ok(&shared));
         voters(&shared.membership());
     }
     let membership = memory_limit::within(bytes.len(), TIMES, || Membership::parse(bytes));

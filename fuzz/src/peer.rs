@@ -8,9 +8,9 @@ use tenure_core::base::limits::FRAME_BYTES_MAX;
 use tenure_core::config::bootstrap::{Bootstrap, BootstrapMessage, BootstrapStep};
 use tenure_core::config::{Config, ConfigRelation, Member};
 use tenure_core::entry::Entry;
-use tenure_core::replica::message::{Message, Report};
+use tenure_core::replica::message::{AcceptedReport, Message};
 use tenure_core::wire::peer::{
-    Body, Frame, HEADER_BYTES, Hello, PeerHandshake, decode, encode, frame_bytes, parse,
+    Frame, FrameBody, HEADER_BYTES, Hello, PeerHandshake, decode, encode, frame_bytes, parse,
 };
 
 /// The memory limit, as a multiple of the input. The worst case is a report of an empty entry,
@@ -69,10 +69,10 @@ fn check(frame: &Frame, bytes: &[u8]) {
     let read = parse(&again).expect("what was written can be read");
     assert_eq!(read, *frame, "what was written is read back");
     match &frame.body {
-        Body::Hello(hello) => greet(hello),
-        Body::Refused(refusal) => assert!(!refusal.to_string().is_empty()),
-        Body::Message(message) => entries(message).for_each(walk),
-        Body::Bootstrap(message) => found(message),
+        FrameBody::Hello(hello) => greet(hello),
+        FrameBody::Refused(refusal) => assert!(!refusal.to_string().is_empty()),
+        FrameBody::Message(message) => entries(message).for_each(walk),
+        FrameBody::Bootstrap(message) => found(message),
     }
 }
 
@@ -121,7 +121,7 @@ fn entries(message: &Message) -> impl Iterator<Item = &Entry> {
         } else {
             &[]
         };
-    let reports: &[Report] = if let Message::Promise { reports, .. } = message {
+    let reports: &[AcceptedReport] = if let Message::Promise { reports, .. } = message {
         reports
     } else {
         &[]

@@ -1,6 +1,6 @@
 //! Snapshots of the lock machine.
 
-use crate::choices::Draw;
+use crate::choices::Choices;
 use crate::memory_limit;
 use bytes::Bytes;
 use std::time::Duration;
@@ -9,14 +9,14 @@ use tenure_core::base::ids::{
 };
 use tenure_core::base::time::ClusterTime;
 use tenure_core::entry::{Entry, EntryKind};
-use tenure_core::machine::snapshot::{Restore, RestoreError, Slice, hash_of};
-use tenure_core::machine::{Form, Limits, Machine};
+use tenure_core::machine::snapshot::{RestoreError, SnapshotRestorer, SnapshotSlice, hash_of};
+use tenure_core::machine::{Limits, Machine, StateScope};
 use tenure_core::protocol::answer::{Answer, Event};
 use tenure_core::protocol::command::{
-    Acquire, Client, Command, CommandId, Life, Mode, Operation, Validity,
+    Acquire, Command, CommandId, Lifetime, Mode, Operation, RetryIdentity, Validity,
 };
 use tenure_core::protocol::key::Key;
-use tenure_core::protocol::lock_set::{Part, Parts};
+use tenure_core::protocol::lock_set::{LockSet, Part};
 use tenure_core::protocol::log_codec;
 
 const STEPS_MAX: usize = 60;
@@ -28,7 +28,7 @@ const TIMES: u64 = 256;
 
 /// The first byte chooses whether the others are a history or the content of a snapshot.
 pub fn snapshot(bytes: &[u8]) {
-    let mut draw = Draw::new(bytes);
+    let mut draw = Choices::new(bytes);
     if draw.byte().is_multiple_of(2) {
         history(&mut draw);
     } else {
@@ -44,7 +44,7 @@ fn content(bytes: &[u8]) {
         slot: Slot::new(slot.map_or(0, |slot| u64::from_le_bytes(*slot))),
         hash: hash_of(bytes.chunks(PIECE_BYTES)),
     };
-    let witness = restored_in(Form::Witness, id, bytes, PIECE_BYTES);
+    let witness = restored_in(StateScope::Witness, id, bytes, PIECE_BYTES);
     let full = restored(id, bytes, PIECE_BYTES);
     if let Ok(full) = &full {
         let witness = witness
@@ -81,15 +81,15 @@ fn goes_on(machine: &mut Machine) {
 
 /// Writes a snapshot while a random history continues, and reads it back, unchanged and with a
 /// changed byte.
-fn history(draw: &mut Draw<'_>) {
+fn history(draw: &mut Choices<'_>) {
     let chunk_bytes = 1 + draw.below(300);
     let limits = Limits {
         snapshot_chunk_bytes: chunk_bytes,
         ..Limits::default()
     };
-    let mut log = Log {
+    let mut log = RandomHistory {
         machine: Machine::configured(limits, Seed::new(0)),
-        ..Log::default()
+        ..RandomHistory::default()
     };
     for _ in 0..draw.below(STEPS_MAX) {
         log.step(draw);
@@ -99,9 +99,9 @@ fn history(draw: &mut Draw<'_>) {
     let (mut bytes, mut id) = (Vec::new(), None);
     while id.is_none() {
         match log.machine.snapshot_slice(1 + draw.below(64)) {
-            Some(Slice::Chunk { bytes: chunk, .. }) => bytes.extend_from_slice(&chunk),
-            Some(Slice::Done { id: done, .. }) => id = Some(done),
-            Some(Slice::More) => log.step(draw),
+            Some(SnapshotSlice::Chunk { bytes: chunk, .. }) => bytes.extend_from_slice(&chunk),
+            Some(SnapshotSlice::Done { id: done, .. }) => id = Some(done),
+            Some(SnapshotSlice::More) => log.step(draw),
             None => panic!("a snapshot is open until it is done"),
         }
     }
@@ -117,16 +117,16 @@ fn history(draw: &mut Draw<'_>) {
 }
 
 fn restored(id: SnapshotId, bytes: &[u8], piece: usize) -> Result<Machine, RestoreError> {
-    restored_in(Form::Full, id, bytes, piece)
+    restored_in(StateScope::Full, id, bytes, piece)
 }
 
 fn restored_in(
-    form: Form,
+    form: StateScope,
     id: SnapshotId,
     bytes: &[u8],
     piece: usize,
 ) -> Result<Machine, RestoreError> {
-    let restore = Restore::new(id, Limits::default(), Seed::new(3));
+    let restore = SnapshotRestorer::new(id, Limits::default(), Seed::new(3));
     let mut restore = restore.in_form(form);
     memory_limit::within(bytes.len(), TIMES, || {
         bytes
@@ -141,9 +141,9 @@ fn written(machine: &mut Machine) -> (SnapshotId, Vec<u8>) {
     let mut bytes = Vec::new();
     loop {
         match machine.snapshot_slice(usize::MAX) {
-            Some(Slice::Chunk { bytes: chunk, .. }) => bytes.extend_from_slice(&chunk),
-            Some(Slice::Done { id, .. }) => return (id, bytes),
-            Some(Slice::More) => {}
+            Some(SnapshotSlice::Chunk { bytes: chunk, .. }) => bytes.extend_from_slice(&chunk),
+            Some(SnapshotSlice::Done { id, .. }) => return (id, bytes),
+            Some(SnapshotSlice::More) => {}
             None => panic!("a snapshot is open until it is done"),
         }
     }
@@ -151,7 +151,7 @@ fn written(machine: &mut Machine) -> (SnapshotId, Vec<u8>) {
 
 /// A machine with its own log, and the identifiers that its log has assigned.
 #[derive(Debug, Default)]
-struct Log {
+struct RandomHistory {
     machine: Machine,
     ms: u64,
     seq: u64,
@@ -160,15 +160,15 @@ struct Log {
     tickets: Vec<TicketId>,
 }
 
-impl Log {
+impl RandomHistory {
     /// Applies an entry with one random command.
-    fn step(&mut self, draw: &mut Draw<'_>) {
+    fn step(&mut self, draw: &mut Choices<'_>) {
         self.ms += [0, 0, 1, 400, 1000, 6000, 61_000][draw.below(7)];
         let stamp = ClusterTime::ZERO.plus(Duration::from_millis(self.ms));
         self.seq += 1;
         let client = match draw.below(3) {
-            0 => Client::None,
-            1 => Client::Key(RequestId::new(u128::from(draw.byte() % 8))),
+            0 => RetryIdentity::None,
+            1 => RetryIdentity::Key(RequestId::new(u128::from(draw.byte() % 8))),
             _ => self.numbered(draw),
         };
         let command = Command {
@@ -190,19 +190,19 @@ impl Log {
         events.iter().for_each(|event| self.learn(event));
     }
 
-    fn numbered(&self, draw: &mut Draw<'_>) -> Client {
+    fn numbered(&self, draw: &mut Choices<'_>) -> RetryIdentity {
         let seq = u64::from(draw.byte() % 12);
         let Some(id) = pick(&self.sessions, draw) else {
-            return Client::None;
+            return RetryIdentity::None;
         };
-        Client::Session {
+        RetryIdentity::Session {
             id,
             seq: RequestSeq::new(1 + seq),
             done_through: RequestSeq::new(seq.saturating_sub(6)),
         }
     }
 
-    fn operation(&self, draw: &mut Draw<'_>, client: Client) -> Operation {
+    fn operation(&self, draw: &mut Choices<'_>, client: RetryIdentity) -> Operation {
         let key = Key::from_path(["a", "b", "c"][draw.below(3)]).expect("it is a path");
         let ttl_ms = [500, 1000, 60_000][draw.below(3)];
         match draw.below(11) {
@@ -213,9 +213,9 @@ impl Log {
                 ..Acquire::of(
                     parts(key, draw),
                     match (draw.below(3), client) {
-                        (0, _) => Life::Static,
-                        (1, Client::Session { .. }) => Life::Session,
-                        _ => Life::Lease { ttl_ms },
+                        (0, _) => Lifetime::Static,
+                        (1, RetryIdentity::Session { .. }) => Lifetime::Session,
+                        _ => Lifetime::Lease { ttl_ms },
                     },
                 )
             }),
@@ -271,7 +271,7 @@ const MODES: [Mode; 8] = [
 ];
 
 /// A claim for `key`, and in one of four cases for further keys.
-fn parts(key: Key, draw: &mut Draw<'_>) -> Parts {
+fn parts(key: Key, draw: &mut Choices<'_>) -> LockSet {
     let mut mode = || MODES[draw.below(MODES.len())];
     let mut parts = vec![Part { key, mode: mode() }];
     let (all, more) = (mode(), mode());
@@ -283,11 +283,11 @@ fn parts(key: Key, draw: &mut Draw<'_>) -> Parts {
             }
         }
     }
-    Parts::new(parts).expect("they are few, each once")
+    LockSet::new(parts).expect("they are few, each once")
 }
 
 /// Chooses one of the last values.
-fn pick<T: Copy>(from: &[T], draw: &mut Draw<'_>) -> Option<T> {
+fn pick<T: Copy>(from: &[T], draw: &mut Choices<'_>) -> Option<T> {
     let back = draw.below(from.len().clamp(1, 8));
     from.iter().rev().nth(back).copied()
 }

@@ -3,7 +3,7 @@
 use crate::memory_limit;
 use tenure_core::base::ids::{ClusterId, Slot, SnapshotId};
 use tenure_core::wal::snapshot::{
-    CHUNK_BYTES_MAX, Encoder, HEADER_BYTES, SnapshotDamage, SnapshotReader,
+    CHUNK_BYTES_MAX, HEADER_BYTES, SnapshotDamage, SnapshotEncoder, SnapshotReader,
 };
 
 const CLUSTER: ClusterId = ClusterId(*b"0123456789abcdef");
@@ -26,7 +26,7 @@ pub fn snapshot_file(bytes: &[u8]) {
     let Ok(chunks) = read else {
         return;
     };
-    let (mut encoder, mut again) = Encoder::begin(CLUSTER, id.slot);
+    let (mut encoder, mut again) = SnapshotEncoder::begin(CLUSTER, id.slot);
     for chunk in &chunks {
         again.extend_from_slice(&encoder.chunk(chunk));
         again.extend_from_slice(chunk);

@@ -1,6 +1,6 @@
 //! The four copies of the superblock.
 
-use crate::choices::Draw;
+use crate::choices::Choices;
 use crate::memory_limit;
 use bytes::Bytes;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use tenure_core::base::ids::{
     Ballot, Boot, ClusterId, Epoch, Incarnation, NodeId, Round, SegmentNo,
 };
 use tenure_core::wal::superblock::{
-    COPIES, COPY_BYTES, COPY_STRIDE, Durable, Pending, Superblock, format, open,
+    COPIES, COPY_BYTES, COPY_STRIDE, DurableSuperblock, PendingSuperblock, Superblock, format, open,
 };
 use tenure_core::wal::{ATOM_BYTES, LogIdentity};
 
@@ -17,7 +17,7 @@ const STEPS_MAX: usize = 16;
 
 /// The first byte chooses whether the others are a history or the bytes of copies.
 pub fn superblock(bytes: &[u8]) {
-    let mut draw = Draw::new(bytes);
+    let mut draw = Choices::new(bytes);
     if draw.byte().is_multiple_of(2) {
         history(&mut draw);
     } else {
@@ -25,9 +25,11 @@ pub fn superblock(bytes: &[u8]) {
     }
 }
 
-type File = [Vec<u8>; COPIES];
+type SuperblockFile = [Vec<u8>; COPIES];
 
-fn opened(file: &File) -> Result<Pending, tenure_core::wal::superblock::SuperblockError> {
+fn opened(
+    file: &SuperblockFile,
+) -> Result<PendingSuperblock, tenure_core::wal::superblock::SuperblockError> {
     let copies = [&*file[0], &*file[1], &*file[2], &*file[3]];
     memory_limit::within(COPIES * COPY_BYTES, 4, || open(copies, Duration::ZERO))
 }
@@ -37,7 +39,7 @@ fn copy_of(offset: u64) -> usize {
     usize::try_from(offset / COPY_STRIDE).expect("there are four copies")
 }
 
-fn store(file: &mut File, pending: Pending) -> Durable {
+fn store(file: &mut SuperblockFile, pending: PendingSuperblock) -> DurableSuperblock {
     for write in pending.writes() {
         file[copy_of(write.offset)].copy_from_slice(&write.bytes);
     }
@@ -53,7 +55,7 @@ fn ballot(round: u64) -> Ballot {
 }
 
 /// Promises, restarts, and a power failure during a change. A copy may be damaged afterwards.
-fn history(draw: &mut Draw<'_>) {
+fn history(draw: &mut Choices<'_>) {
     let identity = LogIdentity {
         cluster: ClusterId([7; 16]),
         node: NodeId::new(1),
@@ -91,7 +93,7 @@ fn history(draw: &mut Draw<'_>) {
 }
 
 /// Stores some of the writes, and some sectors of the next one.
-fn cut_off(draw: &mut Draw<'_>, file: &mut File, change: &Pending) {
+fn cut_off(draw: &mut Choices<'_>, file: &mut SuperblockFile, change: &PendingSuperblock) {
     let done = draw.below(change.writes().len() + 1);
     for write in &change.writes()[..done] {
         file[copy_of(write.offset)].copy_from_slice(&write.bytes);
@@ -110,7 +112,7 @@ fn cut_off(draw: &mut Draw<'_>, file: &mut File, change: &Pending) {
 
 /// Checks that the opened superblock is one of the two versions around the crash, with a new boot,
 /// and that it stays.
-fn believed(file: &mut File, pending: Pending, versions: [&Superblock; 2]) {
+fn believed(file: &mut SuperblockFile, pending: PendingSuperblock, versions: [&Superblock; 2]) {
     let durable = store(file, pending);
     let now = durable.superblock();
     let known = versions.into_iter().find(|one| {
@@ -127,7 +129,7 @@ fn believed(file: &mut File, pending: Pending, versions: [&Superblock; 2]) {
 }
 
 /// Copies with random numbers and right checksums.
-fn strange(draw: &mut Draw<'_>) {
+fn strange(draw: &mut Choices<'_>) {
     let mut shared = vec![0; COPY_BYTES];
     shared[8..16].copy_from_slice(b"TNRSUPER");
     shared[24] = 1;
@@ -136,7 +138,7 @@ fn strange(draw: &mut Draw<'_>) {
             shared[at..at + 8].copy_from_slice(&draw.number().to_le_bytes());
         }
     }
-    let file: File = std::array::from_fn(|index| {
+    let file: SuperblockFile = std::array::from_fn(|index| {
         let mut copy = shared.clone();
         copy[16] = u8::try_from(index).expect("there are four");
         for _ in 0..draw.below(4) {

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use std::fmt::Display;
 use tenure_core::base::limits::LOCK_PATTERN_BYTES_MAX;
 use tenure_core::base::token::{PublicKey, SessionText, Signature, TokenText};
-use tenure_core::base::values::{self, Address, Invitation, Span};
+use tenure_core::base::values::{self, Address, Invitation, ParsedDuration};
 use tenure_core::machine::EventId;
 use tenure_core::protocol::key::{Key, Value, locks_named, locks_text};
 use tenure_core::protocol::tags::Tags;
@@ -85,8 +85,11 @@ fn others(text: &str) {
     if let Ok(address) = Address::parse(text) {
         assert_eq!(Address::meant(text), Ok(address), "it needs no repair");
     }
-    if let Ok(span) = Span::parse(text).map(Span::ms) {
-        assert_eq!(Span::parse(&format!("{span}ms")).map(Span::ms), Ok(span));
+    if let Ok(span) = ParsedDuration::parse(text).map(ParsedDuration::ms) {
+        assert_eq!(
+            ParsedDuration::parse(&format!("{span}ms")).map(ParsedDuration::ms),
+            Ok(span)
+        );
     }
     if let Some(number) = values::number::<u64>(text) {
         assert_eq!(values::number(&number.to_string()), Some(number));

@@ -1,11 +1,11 @@
 //! The log after a crash, after damage, and with random bytes.
 
-use self::image::Image;
-use self::model::{Log, Said};
-use crate::choices::Draw;
+use self::image::DiskImage;
+use self::model::{LogContent, ModelLog};
+use crate::choices::Choices;
 use tenure_core::base::ids::{SegmentNo, Slot};
 use tenure_core::wal::ATOM_BYTES;
-use tenure_core::wal::recovery::{Tail, Verdict};
+use tenure_core::wal::recovery::{LogTail, TailVerdict};
 
 mod forged_segment;
 mod image;
@@ -14,7 +14,7 @@ mod model;
 /// The first byte chooses the test. The next bytes choose what was written before, and the last
 /// ones where the damage is.
 pub fn wal(bytes: &[u8]) {
-    let mut draw = Draw::new(bytes);
+    let mut draw = Choices::new(bytes);
     match draw.byte() {
         5 => truncated(&mut draw),
         kind => match kind % 5 {
@@ -29,8 +29,8 @@ pub fn wal(bytes: &[u8]) {
 
 /// The power failed while the last group was stored, so any of its 512-byte sectors may be missing.
 /// Recovery always succeeds, and returns the group as a whole or not at all.
-fn power_cut(draw: &mut Draw<'_>) {
-    let mut log = Log::written(draw);
+fn power_cut(draw: &mut Choices<'_>) {
+    let mut log = ModelLog::written(draw);
     let Some(last) = log.groups.last().cloned() else {
         return;
     };
@@ -54,8 +54,8 @@ fn power_cut(draw: &mut Draw<'_>) {
 }
 
 /// Some bits are flipped. Only the last group may be mistaken for one that was never synced.
-fn rot(draw: &mut Draw<'_>) {
-    let mut log = Log::written(draw);
+fn rot(draw: &mut Choices<'_>) {
+    let mut log = ModelLog::written(draw);
     for _ in 0..=draw.below(3) {
         let segment = log.image.segment(any_segment(draw, &log.image));
         let at = draw.below(segment.len());
@@ -73,10 +73,10 @@ fn rot(draw: &mut Draw<'_>) {
 
 /// The beginning of the log was removed, and a snapshot replaces it. Recovery returns the rest as
 /// if the log were complete. If it is damaged, recovery returns a prefix or refuses.
-fn truncated(draw: &mut Draw<'_>) {
-    let mut log = Log::written(draw);
+fn truncated(draw: &mut Choices<'_>) {
+    let mut log = ModelLog::written(draw);
     let said = log.says(log.groups.len());
-    let below = |draw: &mut Draw<'_>, slot: Slot| {
+    let below = |draw: &mut Choices<'_>, slot: Slot| {
         let bound = usize::try_from(slot.get()).expect("slots are few");
         u64::try_from(draw.below(bound + 1)).expect("it is small")
     };
@@ -99,20 +99,20 @@ fn truncated(draw: &mut Draw<'_>) {
         }
     };
     log.image.settle(&tail);
-    let found = Said::of(tail.done().0);
+    let found = LogContent::of(tail.done().0);
     let mut groups = (0..=log.groups.len()).rev();
     let groups = groups.find(|groups| log.says(*groups).above(floor) == found);
     let groups = groups.expect("what is believed was written, with all that was before it");
     assert!(rots || groups == log.groups.len(), "all of it is there");
 }
 
-fn any_segment(draw: &mut Draw<'_>, image: &Image) -> SegmentNo {
+fn any_segment(draw: &mut Choices<'_>, image: &DiskImage) -> SegmentNo {
     SegmentNo::new(1 + u64::from(draw.byte()) % image.last().get())
 }
 
 /// Bytes were overwritten, copied or lost. Recovery returns only states that existed at some time.
-fn anything(draw: &mut Draw<'_>) {
-    let mut log = Log::written(draw);
+fn anything(draw: &mut Choices<'_>) {
+    let mut log = ModelLog::written(draw);
     for _ in 0..=draw.below(8) {
         let number = any_segment(draw, &log.image);
         let bytes = log.image.segment(number);
@@ -140,28 +140,35 @@ fn anything(draw: &mut Draw<'_>) {
 
 /// A segment that begins with these bytes.
 fn raw(bytes: &[u8]) {
-    let mut image = Image::fresh();
+    let mut image = DiskImage::fresh();
     let segment = image.segment(SegmentNo::new(1));
     let len = bytes.len().min(segment.len());
     segment[..len].copy_from_slice(&bytes[..len]);
     if let Ok(tail) = image.recover() {
         image.settle(&tail);
         let clean = image.recover().expect("what was settled is clean");
-        assert_eq!(clean.verdict, Verdict::Clean, "settled once and for all");
-        assert_eq!(Said::of(clean.done().0), Said::of(tail.done().0));
+        assert_eq!(
+            clean.verdict,
+            TailVerdict::Clean,
+            "settled once and for all"
+        );
+        assert_eq!(
+            LogContent::of(clean.done().0),
+            LogContent::of(tail.done().0)
+        );
     }
 }
 
 /// Continues after a recovery. The recovered state must be that of some first groups, it can be
 /// loaded, and new records follow it. Returns the state and the number of groups.
-fn believe(log: &mut Log, tail: Tail) -> (Said, usize) {
+fn believe(log: &mut ModelLog, tail: LogTail) -> (LogContent, usize) {
     assert!(
-        tail.verdict == Verdict::Clean || tail.zero.is_some(),
+        tail.verdict == TailVerdict::Clean || tail.zero.is_some(),
         "what is dropped is set to zero"
     );
     log.image.settle(&tail);
     let (recovered, writer) = tail.done();
-    let said = Said::of(recovered);
+    let said = LogContent::of(recovered);
     let groups = (0..=log.groups.len()).rev();
     let groups = groups.into_iter().find(|groups| log.says(*groups) == said);
     let groups = groups.expect("what is believed was written, with all that was before it");
@@ -169,7 +176,7 @@ fn believe(log: &mut Log, tail: Tail) -> (Said, usize) {
     log.check_loads(&said);
     log.add_one_more(&said);
     let again = log.image.recover().expect("the log goes on where it ended");
-    assert_eq!(again.verdict, Verdict::Clean, "and ends with a seal");
-    assert_eq!(Said::of(again.done().0), log.says(log.groups.len()));
+    assert_eq!(again.verdict, TailVerdict::Clean, "and ends with a seal");
+    assert_eq!(LogContent::of(again.done().0), log.says(log.groups.len()));
     (said, groups)
 }

@@ -1,14 +1,14 @@
 //! All checkers together.
 
 use crate::check::Violations;
-use crate::check::call_history::Calls;
-use crate::check::disk_usage::Usage;
+use crate::check::call_history::CallHistory;
+use crate::check::disk_usage::DiskUsageChecker;
 use crate::check::history::History;
-use crate::check::leader_placement::Places;
+use crate::check::leader_placement::PlacementChecker;
 use crate::check::leaderless_requests::OpenRequests;
-use crate::check::lease_validity::Beliefs;
-use crate::check::promises::Promises;
-use crate::check::votes::Votes;
+use crate::check::lease_validity::LeaseValidityChecker;
+use crate::check::promises::PromiseChecker;
+use crate::check::votes::VoteChecker;
 use crate::run::coverage::Marks;
 use crate::scenario::HostKnobs;
 use crate::server::{genesis, node_id};
@@ -21,19 +21,19 @@ pub struct Checkers {
     /// The violations found so far.
     pub errors: Violations,
     /// The votes on the disks, and what is chosen by them.
-    pub votes: Votes,
+    pub votes: VoteChecker,
     /// What each server promised, and what its disk remembers.
-    pub promises: Vec<Promises>,
+    pub promises: Vec<PromiseChecker>,
     /// What each server keeps on its disk.
-    pub usage: Vec<Usage>,
+    pub usage: Vec<DiskUsageChecker>,
     /// What the log means, and the checks that follow from it.
     pub history: History,
     /// The servers to which the leadership was moved.
-    pub places: Places,
+    pub places: PlacementChecker,
     /// What clients believe to hold.
-    pub beliefs: Beliefs,
+    pub beliefs: LeaseValidityChecker,
     /// The calls of clients and their answers.
-    pub calls: Calls,
+    pub calls: CallHistory,
     /// The requests that each server has not answered.
     pub open_requests: OpenRequests,
 }
@@ -45,13 +45,13 @@ impl Checkers {
         let genesis = genesis(servers, knobs);
         Self {
             errors: Violations::default(),
-            votes: Votes::new(genesis.membership()),
-            promises: (0..servers).map(|_| Promises::default()).collect(),
-            usage: (0..servers).map(|_| Usage::default()).collect(),
+            votes: VoteChecker::new(genesis.membership()),
+            promises: (0..servers).map(|_| PromiseChecker::default()).collect(),
+            usage: (0..servers).map(|_| DiskUsageChecker::default()).collect(),
             history: History::new(genesis, limits),
-            places: Places::default(),
-            beliefs: Beliefs::default(),
-            calls: Calls::default(),
+            places: PlacementChecker::default(),
+            beliefs: LeaseValidityChecker::default(),
+            calls: CallHistory::default(),
             open_requests: OpenRequests::default(),
         }
     }

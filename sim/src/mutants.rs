@@ -12,7 +12,7 @@ mod weave;
 pub use table::{Verdict, read_table, write_table};
 
 use crate::run::report::commit;
-use runner::Workshop;
+use runner::MutantRunner;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -98,7 +98,7 @@ pub fn table_path() -> PathBuf {
 }
 
 fn hunt_all(options: &Options) -> Result<usize, String> {
-    let workshop = Workshop::new(!options.unoptimized)?;
+    let workshop = MutantRunner::new(!options.unoptimized)?;
     let table = if options.table {
         table_path()
     } else {

@@ -17,7 +17,7 @@ use crate::rand::Rand;
 use crate::workload::LoadKnobs;
 use serde::{Deserialize, Serialize};
 
-pub use schedules::{PlannedFault, Wishes};
+pub use schedules::{DecisionSchedule, PlannedFault};
 pub use snapshots::SnapshotKnobs;
 pub use tiny_limits::TinyLimits;
 
@@ -338,7 +338,7 @@ pub struct Plan {
     /// The faults, in order.
     pub faults: Vec<PlannedFault>,
     /// When each client decides what to do next.
-    pub wishes: Vec<Wishes>,
+    pub wishes: Vec<DecisionSchedule>,
     /// Whether stable patterns of failures follow one another.
     pub graphs: bool,
     /// The number of users that clients act as. With zero users they need no rights, like programs on the server's machine.

@@ -11,12 +11,12 @@ mod tests;
 use crate::Nanos;
 use crate::checkers::Checkers;
 use crate::hardware::clock::Clock;
-use crate::hardware::disk::Fate;
+use crate::hardware::disk::CrashMode;
 use crate::rand::Rand;
 use crate::run::coverage::{Mark, Marks};
 use crate::run::transcript::{HEAD, line};
 use crate::scenario::{HostKnobs, MS, Plan, Scenario};
-use crate::server::{DiskDone, Life, Server};
+use crate::server::{DiskDone, Server, ServerState};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::rc::Rc;
 use tenure_core::base::ids::{Boot, Fence};
@@ -38,7 +38,7 @@ struct InTransit {
 }
 
 /// The cluster of a script. Servers are named by their numbers, from 1.
-pub struct Stage {
+pub struct ScriptedCluster {
     now: Nanos,
     servers: Vec<Server>,
     /// The operations that the disk of each server has not done yet.
@@ -75,7 +75,7 @@ fn knobs() -> HostKnobs {
     knobs
 }
 
-impl Stage {
+impl ScriptedCluster {
     /// A cluster with `founders` running servers, none of which leads, and `joining` that are off
     /// until they are added. `differ` changes the options of the servers.
     pub fn new(founders: usize, joining: usize, differ: fn(&mut HostKnobs)) -> Self {
@@ -164,12 +164,12 @@ impl Stage {
     }
 
     /// Cuts the power of a server. `fate` says what happens to unsynced data.
-    pub fn crash(&mut self, number: usize, fate: Fate) {
+    pub fn crash(&mut self, number: usize, fate: CrashMode) {
         let index = number - 1;
         let mut rand = Rand::stream(5, "stage");
         let server = &mut self.servers[index];
         server.disk.crash(fate, &mut rand, &mut self.marks);
-        server.life = Life::Down;
+        server.life = ServerState::Down;
         server.start += 1;
         self.disks[index].clear();
         self.slow_disks.remove(&index);

@@ -14,7 +14,7 @@ mod invariants;
 mod messages;
 mod model;
 
-use model::{Step, What, World};
+use model::{Step, StepEvent, World};
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -86,7 +86,7 @@ impl Default for Bounds {
 
 /// The result of a search.
 #[derive(Debug)]
-pub struct Found {
+pub struct SearchResult {
     /// The number of different states.
     pub states: usize,
     /// The number of different situations: states without the messages in transit.
@@ -104,18 +104,18 @@ pub struct Found {
 type Parents = BTreeMap<u64, (u64, Step)>;
 
 /// Runs a search.
-pub fn search(bounds: &Bounds) -> Found {
+pub fn search(bounds: &Bounds) -> SearchResult {
     let until = Instant::now() + bounds.time;
     let first = World::new(bounds);
     let mut parents: Parents = BTreeMap::new();
     let begin = Step {
-        what: What::Begin,
+        what: StepEvent::Begin,
         crash_after: None,
     };
     parents.insert(first.print(), (0, begin));
     let mut situations = BTreeSet::from([first.situation()]);
     let mut queue = VecDeque::from([(0, first)]);
-    let mut found = Found {
+    let mut found = SearchResult {
         states: 1,
         situations: 1,
         steps: 0,
@@ -170,7 +170,7 @@ fn attempt(world: &World, step: Step) -> Result<World, String> {
 fn path(parents: &Parents, mut print: u64) -> Vec<Step> {
     let mut steps = Vec::new();
     while let Some((parent, step)) = parents.get(&print) {
-        if step.what == What::Begin {
+        if step.what == StepEvent::Begin {
             break;
         }
         steps.push(*step);
@@ -195,7 +195,7 @@ fn told(bounds: &Bounds, schedule: &[Step]) -> Vec<String> {
 }
 
 /// Prints what a search found, as text or as one line of JSON.
-pub fn report(found: &Found, cpu: Duration, json: bool) {
+pub fn report(found: &SearchResult, cpu: Duration, json: bool) {
     if let Some((law, schedule)) = &found.broken {
         for (number, words) in (1..).zip(schedule) {
             println!("{number:>3}  {words}");
@@ -206,7 +206,7 @@ pub fn report(found: &Found, cpu: Duration, json: bool) {
         let end = law.find(':').unwrap_or(law.len());
         format!("{{\"law\":\"{}\",\"seed\":\"\"}}", &law[..end])
     });
-    let Found {
+    let SearchResult {
         states,
         situations,
         steps,

@@ -14,7 +14,7 @@ use crate::rand::Rand;
 use crate::scenario::HostKnobs;
 use bytes::Bytes;
 use handshake::{AdmittedPeers, KnownDirectories};
-use snapshots::{Kept, Snapshots};
+use snapshots::{Snapshots, StoredSnapshots};
 use std::collections::VecDeque;
 use std::rc::Rc;
 use std::time::Duration;
@@ -22,17 +22,17 @@ use storage::Storage;
 use tenure_core::base::ids::{Ballot, Boot, ClusterId, Fence, NodeId, Seed, SnapshotId};
 use tenure_core::base::limits::CHECK_QUORUM;
 use tenure_core::base::time::HostTime;
-use tenure_core::config::{Config, Member, Role, Shared};
-use tenure_core::machine::Form;
-use tenure_core::node::input::{Input, Space};
+use tenure_core::config::{Config, Member, Role, SharedConfig};
+use tenure_core::machine::StateScope;
+use tenure_core::node::input::{DiskSpace, Input};
 use tenure_core::node::output::Output;
-use tenure_core::node::{Node, Origin, Secrets};
-use tenure_core::replica::record::Recovered;
+use tenure_core::node::{InitialState, Node, Secrets};
+use tenure_core::replica::record::RecoveredState;
 use tenure_core::wal::sync_latency::SlowSyncDetector;
 
-pub use boot::Opening;
-pub use handshake::{Lost, first_incarnation};
-pub use storage::{DiskDone, Stored};
+pub use boot::BootState;
+pub use handshake::{DataLoss, first_incarnation};
+pub use storage::{DiskDone, ScheduledDiskOp};
 
 /// The id of the simulated cluster.
 pub const CLUSTER: ClusterId = ClusterId(*b"simulated world.");
@@ -54,7 +54,7 @@ pub fn index_of(node: NodeId) -> usize {
 }
 
 /// The first shared configuration of a cluster with so many servers.
-pub fn genesis(servers: usize, knobs: &HostKnobs) -> Shared {
+pub fn genesis(servers: usize, knobs: &HostKnobs) -> SharedConfig {
     let role = |index| {
         if knobs.arbiter == Some(index) {
             Role::QuorumOnly
@@ -66,7 +66,7 @@ pub fn genesis(servers: usize, knobs: &HostKnobs) -> Shared {
         role: role(index),
         ..member(index, knobs.located)
     });
-    let shared = Shared::genesis(CLUSTER, members.collect());
+    let shared = SharedConfig::genesis(CLUSTER, members.collect());
     shared.unwrap_or_else(|error| panic!("the world's servers are a cluster: {error}"))
 }
 
@@ -86,18 +86,18 @@ pub fn site(index: usize) -> String {
 
 /// The state of a server.
 #[derive(Debug)]
-pub enum Life {
+pub enum ServerState {
     /// The server has no power.
     Down,
     /// The server reads its disk.
-    Opening(Box<Opening>),
+    Opening(Box<BootState>),
     /// The server's process runs.
     Up(Box<Process>),
 }
 
 /// The last snapshot chunk that a process received.
 #[derive(Clone, Copy, Debug)]
-pub struct Fetched {
+pub struct FetchedChunk {
     /// The snapshot.
     pub id: SnapshotId,
     /// The sending server, and its start.
@@ -122,7 +122,7 @@ pub struct Process {
     /// The peers that the process admitted, and those that refused it.
     pub guests: AdmittedPeers,
     /// The last snapshot chunk that it received.
-    pub fetched: Option<Fetched>,
+    pub fetched: Option<FetchedChunk>,
     /// The last snapshot that it finished or gave up. Chunks of it may still be in transit.
     pub done_with: Option<SnapshotId>,
     /// The number of consecutive snapshots that their sources replaced during the transfer.
@@ -146,13 +146,13 @@ pub struct Process {
     loading_chunk: Option<Input>,
     /// When the process lost its leader, if it has none.
     pub leaderless_since: Option<Nanos>,
-    reign: Option<Reign>,
+    reign: Option<SteadyLeadership>,
 }
 
 /// The time for which a process has led without pauses, with room on its disk, and without commands
 /// that wait for a slot.
 #[derive(Clone, Copy, Debug)]
-struct Reign {
+struct SteadyLeadership {
     ballot: Ballot,
     since: HostTime,
     seen: HostTime,
@@ -179,11 +179,12 @@ impl Process {
     /// Updates `reign` after a round at `local`.
     fn note_reign(&mut self, local: HostTime) {
         let view = self.node.view();
-        let goes_on =
-            |reign: &Reign| reign.ballot == view.ballot && local.since(reign.seen) <= CHECK_QUORUM;
+        let goes_on = |reign: &SteadyLeadership| {
+            reign.ballot == view.ballot && local.since(reign.seen) <= CHECK_QUORUM
+        };
         let before = self.reign.filter(goes_on);
         let can = view.role == "leader" && !self.knows_full && !self.has_a_queue();
-        self.reign = can.then_some(Reign {
+        self.reign = can.then_some(SteadyLeadership {
             ballot: view.ballot,
             since: before.map_or(local, |reign| reign.since),
             seen: local,
@@ -192,10 +193,10 @@ impl Process {
 }
 
 /// The process of a running server. Takes only `life`, so that the disk can be borrowed too.
-fn process_of(life: &mut Life) -> Option<&mut Process> {
+fn process_of(life: &mut ServerState) -> Option<&mut Process> {
     match life {
-        Life::Up(process) => Some(process),
-        Life::Down | Life::Opening(_) => None,
+        ServerState::Up(process) => Some(process),
+        ServerState::Down | ServerState::Opening(_) => None,
     }
 }
 
@@ -210,13 +211,13 @@ pub struct Server {
     /// The simulated disk.
     pub disk: Disk,
     /// Whether it is down, starting or running.
-    pub life: Life,
+    pub life: ServerState,
     /// The number of its starts. Events that were meant for an earlier start are ignored.
     pub start: u64,
     /// The number of effects after which it crashes, if a crash is planned.
     pub crash_in: Option<u64>,
     /// The shared configuration at the time when it joined, if it did.
-    pub joined: Option<Shared>,
+    pub joined: Option<SharedConfig>,
     /// Whether it is dead or disconnected until the end.
     pub is_outside: bool,
     /// Whether it was removed from the cluster, and stays off.
@@ -226,7 +227,7 @@ pub struct Server {
     /// An earlier copy of its disk, which may replace it.
     pub image: Option<Disk>,
     /// What the server stored before its last change of role, and the number of that start.
-    pub kept: Option<(Form, u64)>,
+    pub kept: Option<(StateScope, u64)>,
     /// The number of further starts after which it soon crashes again.
     pub loops: u64,
     /// Its rounds take much longer until then.
@@ -258,7 +259,7 @@ impl Server {
             servers,
             clock,
             disk: Disk::default(),
-            life: Life::Down,
+            life: ServerState::Down,
             start: 0,
             crash_in: None,
             joined: None,
@@ -281,7 +282,7 @@ impl Server {
     }
 
     /// The first shared configuration of its cluster.
-    pub fn genesis(&self) -> Shared {
+    pub fn genesis(&self) -> SharedConfig {
         genesis(self.servers, &self.knobs)
     }
 
@@ -300,8 +301,8 @@ impl Server {
     /// Its process, if it runs.
     pub fn process_ref(&self) -> Option<&Process> {
         match &self.life {
-            Life::Up(process) => Some(process),
-            Life::Down | Life::Opening(_) => None,
+            ServerState::Up(process) => Some(process),
+            ServerState::Down | ServerState::Opening(_) => None,
         }
     }
 
@@ -358,7 +359,13 @@ impl Server {
         delay.saturating_mul(self.sync_factor).max(hangs)
     }
 
-    fn serve(&mut self, now: Nanos, recovered: Recovered, storage: Storage, kept: Kept) {
+    fn serve(
+        &mut self,
+        now: Nanos,
+        recovered: RecoveredState,
+        storage: Storage,
+        kept: StoredSnapshots,
+    ) {
         let (snapshots, restored) = kept;
         let boot = recovered.boot;
         let secrets = Secrets::new(self.token_key);
@@ -372,7 +379,7 @@ impl Server {
         let fence_floor = Fence::new(1 << 20);
         let node = Node::boot(
             &config,
-            Origin {
+            InitialState {
                 genesis,
                 fence_floor,
             },
@@ -383,7 +390,7 @@ impl Server {
             local,
         );
         let node = node.with_limits(self.knobs.limits());
-        self.life = Life::Up(Box::new(Process {
+        self.life = ServerState::Up(Box::new(Process {
             boot,
             wakes_at: node.wake_at(),
             node,
@@ -427,7 +434,7 @@ impl Server {
         if now < self.slow_cpu_until {
             round = round.saturating_mul(100).min(200_000_000);
         }
-        let Life::Up(process) = &mut self.life else {
+        let ServerState::Up(process) = &mut self.life else {
             return Vec::new();
         };
         let work_before = process.node.work();
@@ -445,8 +452,8 @@ impl Server {
         let mut told = None;
         for input in inputs {
             if let Input::Space { space } = &input {
-                told = Some(*space == Space::Full);
-                process.snapshots.on_room(*space == Space::Enough);
+                told = Some(*space == DiskSpace::Full);
+                process.snapshots.on_room(*space == DiskSpace::Enough);
             }
             process.node.step(local, input, &mut outputs);
         }

@@ -33,10 +33,10 @@ use tenure_core::base::ids::{
 };
 use tenure_core::config::{KeyHash, Principal};
 use tenure_core::node::input::{Proof, Request, Token};
-use tenure_core::protocol::answer::{Grant, Taken};
-use tenure_core::protocol::command::{Client as Named, Life};
+use tenure_core::protocol::answer::{Grant, TakenGrant};
+use tenure_core::protocol::command::{Lifetime, RetryIdentity as Named};
 use tenure_core::protocol::key::Key;
-use tenure_core::protocol::lock_set::Parts;
+use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::query::EventId;
 
 /// The zone that simulated clients use.
@@ -107,7 +107,7 @@ pub struct LoadKnobs {
 
 /// How a client names its requests.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Kind {
+pub enum RequestNaming {
     /// By its session and a sequence number.
     Session,
     /// By a key for each request.
@@ -118,7 +118,7 @@ pub enum Kind {
 
 /// An action of a client that the simulated world carries out.
 #[derive(Debug)]
-pub enum Act {
+pub enum ClientAction {
     /// Send a request to a server.
     Ask {
         /// The server.
@@ -147,7 +147,7 @@ pub enum Act {
         /// When to wake it.
         at: Nanos,
         /// Why it wakes.
-        why: Why,
+        why: WakeReason,
     },
     /// Write to the storage behind a lock.
     Write {
@@ -160,7 +160,7 @@ pub enum Act {
 
 /// Why a client wakes.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Why {
+pub enum WakeReason {
     /// To decide what to do next.
     Decide,
     /// It waited long enough for the answer to an attempt.
@@ -203,14 +203,14 @@ struct Session {
     until: u64,
     closing: bool,
     /// The grants that operators took or revoked, as far as the client knows.
-    taken: Vec<Taken>,
+    taken: Vec<TakenGrant>,
 }
 
 #[derive(Clone, Debug)]
-struct Held {
-    parts: Parts,
+struct HeldGrant {
+    parts: LockSet,
     fence: Fence,
-    life: Life,
+    life: Lifetime,
     proof: Proof,
     until: u64,
     /// When the client last asked for another time to live, by its own clock. The answers to
@@ -225,7 +225,7 @@ struct Held {
 }
 
 /// What a client can use while it acts.
-pub struct Scene<'a> {
+pub struct ClientContext<'a> {
     /// True time. Only checkers may look at it.
     pub now: Nanos,
     /// The number of servers.
@@ -237,7 +237,7 @@ pub struct Scene<'a> {
     /// The marks that were hit.
     pub marks: &'a mut Marks,
     /// The actions that the client asks for.
-    pub acts: &'a mut Vec<Act>,
+    pub acts: &'a mut Vec<ClientAction>,
 }
 
 /// A simulated client.
@@ -251,7 +251,7 @@ pub struct Client {
     dead_until: Nanos,
     /// When the client asks for an item again, at the end of a run.
     polls_at: Nanos,
-    kind: Kind,
+    kind: RequestNaming,
     knobs: Rc<LoadKnobs>,
     keys: Rc<[Key]>,
     clock: Clock,
@@ -269,7 +269,7 @@ pub struct Client {
     /// The highest position of the log in the answers that it has had.
     last_slot: Slot,
     session: Option<Session>,
-    held: Vec<Held>,
+    held: Vec<HeldGrant>,
     ops: BTreeMap<u64, Op>,
     attempts: BTreeMap<u64, Attempt>,
     numbers: u64,
@@ -308,9 +308,9 @@ impl Client {
     ) -> Self {
         let mut rand = Rand::nth(seed, "load", index);
         let kind = match rand.below(10) {
-            0..4 => Kind::Session,
-            4..8 => Kind::Keyed,
-            _ => Kind::Anonymous,
+            0..4 => RequestNaming::Session,
+            4..8 => RequestNaming::Keyed,
+            _ => RequestNaming::Anonymous,
         };
         let mut clocks = Rand::nth(seed, "client clock", index);
         let most = crate::hardware::clock::DRIFT_PPM_MAX;
@@ -398,7 +398,7 @@ impl Client {
     }
 
     /// The true time until which the checkers expect the client's belief to hold.
-    fn believed(&self, scene: &Scene<'_>, until: u64) -> Nanos {
+    fn believed(&self, scene: &ClientContext<'_>, until: u64) -> Nanos {
         let until_true = self.when(scene.now, until);
         match until_true {
             Nanos::MAX => Nanos::MAX,
@@ -420,7 +420,7 @@ impl Client {
     /// The name of a new request, by the kind of this client.
     fn name(&mut self) -> Named {
         match (self.kind, &self.session) {
-            (Kind::Session, Some(session)) => {
+            (RequestNaming::Session, Some(session)) => {
                 let id = session.id;
                 self.next_seq += 1;
                 self.open_seqs.insert(self.next_seq);
@@ -431,22 +431,22 @@ impl Client {
                     done_through: RequestSeq::new(first_open - 1),
                 }
             }
-            (Kind::Anonymous, _) => Named::None,
-            (Kind::Session | Kind::Keyed, _) => Named::Key(self.request_id()),
+            (RequestNaming::Anonymous, _) => Named::None,
+            (RequestNaming::Session | RequestNaming::Keyed, _) => Named::Key(self.request_id()),
         }
     }
 
     /// The client wakes.
-    pub fn wake(&mut self, why: Why, scene: &mut Scene<'_>) {
+    pub fn wake(&mut self, why: WakeReason, scene: &mut ClientContext<'_>) {
         self.rand.at(scene.now);
         match why {
-            Why::Decide => self.decide(scene),
-            Why::Retry { op, attempts } => self.retry(op, attempts, scene),
-            Why::HangUp { request } => self.hang_up(request, scene),
-            Why::KeepAlive => self.keep_alive(scene),
-            Why::Renew { fence } => self.renew(fence, scene),
-            Why::LetGo { fence } => self.let_go(fence, scene),
-            Why::Write { fence } => {
+            WakeReason::Decide => self.decide(scene),
+            WakeReason::Retry { op, attempts } => self.retry(op, attempts, scene),
+            WakeReason::HangUp { request } => self.hang_up(request, scene),
+            WakeReason::KeepAlive => self.keep_alive(scene),
+            WakeReason::Renew { fence } => self.renew(fence, scene),
+            WakeReason::LetGo { fence } => self.let_go(fence, scene),
+            WakeReason::Write { fence } => {
                 let local = self.local(scene.now);
                 let held = self.held.iter().find(|held| held.fence == fence);
                 if let Some(held) = held
@@ -454,7 +454,7 @@ impl Client {
                 {
                     for part in held.parts.iter() {
                         let key = part.key.clone();
-                        scene.acts.push(Act::Write { key, fence });
+                        scene.acts.push(ClientAction::Write { key, fence });
                     }
                 }
             }
@@ -462,7 +462,7 @@ impl Client {
     }
 
     /// The client crashes, and forgets everything.
-    pub fn crash(&mut self, scene: &mut Scene<'_>) {
+    pub fn crash(&mut self, scene: &mut ClientContext<'_>) {
         scene.marks.hit(Mark::ClientCrash);
         for held in self.held.drain(..) {
             scene.checkers.beliefs.on_stopped(ZONE, held.fence);
@@ -474,11 +474,11 @@ impl Client {
         for (request, attempt) in std::mem::take(&mut self.attempts) {
             let tag = Tag { conn, request };
             let server = attempt.server;
-            scene.acts.push(Act::HangUp { server, tag });
+            scene.acts.push(ClientAction::HangUp { server, tag });
         }
         if self.session.is_some() {
             let servers = 0..scene.servers;
-            let close = servers.map(|server| Act::Close { server, conn });
+            let close = servers.map(|server| ClientAction::Close { server, conn });
             scene.acts.extend(close);
         }
         self.life += 1;
@@ -493,25 +493,31 @@ impl Client {
         (self.index as u64) << 32 | self.life
     }
 
-    fn let_go_later(&mut self, fence: Fence, scene: &mut Scene<'_>) -> Nanos {
+    fn let_go_later(&mut self, fence: Fence, scene: &mut ClientContext<'_>) -> Nanos {
         let hold = self.rand.exponential(self.knobs.hold);
-        scene.acts.push(Act::Wake {
+        scene.acts.push(ClientAction::Wake {
             at: scene.now + hold,
-            why: Why::LetGo { fence },
+            why: WakeReason::LetGo { fence },
         });
         hold
     }
 
     /// The client got a grant, and believes in it as long as its clock allows.
-    fn hold(&mut self, grant: &Grant, token: Token, first_sent: u64, scene: &mut Scene<'_>) {
+    fn hold(
+        &mut self,
+        grant: &Grant,
+        token: Token,
+        first_sent: u64,
+        scene: &mut ClientContext<'_>,
+    ) {
         let until = match grant.life {
-            Life::Lease { ttl_ms } => first_sent.saturating_add(belief_ns(ttl_ms)),
-            Life::Static | Life::Fixed { .. } => {
+            Lifetime::Lease { ttl_ms } => first_sent.saturating_add(belief_ns(ttl_ms)),
+            Lifetime::Static | Lifetime::Fixed { .. } => {
                 let end = |ms| first_sent.saturating_add(belief_ns(ms));
                 grant.remaining_ms.map_or(u64::MAX, end)
             }
             // A client that asked to close its session no longer believes in the session's grants.
-            Life::Session => match &self.session {
+            Lifetime::Session => match &self.session {
                 Some(session)
                     if !session.closing
                         && Some(session.id) == grant.session
@@ -526,14 +532,14 @@ impl Client {
     }
 
     /// The client believes in a grant until `until`.
-    fn believe(&mut self, grant: &Grant, token: Token, until: u64, scene: &mut Scene<'_>) {
+    fn believe(&mut self, grant: &Grant, token: Token, until: u64, scene: &mut ClientContext<'_>) {
         let until_true = self.believed(scene, until);
         let (errors, beliefs) = (&mut scene.checkers.errors, &mut scene.checkers.beliefs);
         let held = ((grant.zone, grant.fence), &grant.parts);
         beliefs.on_held(scene.now, self.index, held, until_true, errors);
-        let forgotten = grant.life != Life::Static && self.rand.chance(self.knobs.forget_ppm);
+        let forgotten = grant.life != Lifetime::Static && self.rand.chance(self.knobs.forget_ppm);
         let proof = Proof::of(grant, token);
-        self.held.push(Held {
+        self.held.push(HeldGrant {
             parts: grant.parts.clone(),
             fence: grant.fence,
             life: grant.life,
@@ -548,18 +554,18 @@ impl Client {
         let fence = grant.fence;
         let hold = self.let_go_later(fence, scene);
         let write = self.rand.below(2 * hold + 1);
-        scene.acts.push(Act::Wake {
+        scene.acts.push(ClientAction::Wake {
             at: scene.now + write,
-            why: Why::Write { fence },
+            why: WakeReason::Write { fence },
         });
-        if let Life::Lease { ttl_ms } = grant.life {
+        if let Lifetime::Lease { ttl_ms } = grant.life {
             let pause = ttl_ms * 1_000_000 / 3;
             // After a wait or a conversion less time may be left.
             let is_late = until <= self.local(scene.now) + pause;
             let pause = if is_late { 0 } else { pause };
-            scene.acts.push(Act::Wake {
+            scene.acts.push(ClientAction::Wake {
                 at: scene.now + pause,
-                why: Why::Renew { fence },
+                why: WakeReason::Renew { fence },
             });
         }
     }

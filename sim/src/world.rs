@@ -22,18 +22,18 @@ use crate::Nanos;
 use crate::check::Violation;
 use crate::checkers::Checkers;
 use crate::hardware::clock::{Clock, DRIFT_PPM_MAX};
-use crate::hardware::disk::Fate;
+use crate::hardware::disk::CrashMode;
 use crate::hardware::net::Net;
 use crate::rand::Rand;
 use crate::run::coverage::{Mark, Marks};
-use crate::run::trace::{Print, Trace};
+use crate::run::trace::{Trace, Verbosity};
 use crate::run::transcript::HEAD;
 use crate::scenario::{MS, Plan, PlannedFault, SECOND, TinyLimits};
-use crate::server::{Life, Lost, Server};
-use crate::workload::{Client, Why};
-use delayed_requests::Holds;
-use event::{Event, Queue};
-use failure_patterns::Graphs;
+use crate::server::{DataLoss, Server, ServerState};
+use crate::workload::{Client, WakeReason};
+use delayed_requests::RequestDelays;
+use event::{Event, EventQueue};
+use failure_patterns::PatternState;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::rc::Rc;
 use tenure_core::base::ids::{Fence, Slot, Tag};
@@ -73,7 +73,7 @@ pub struct World {
     faults: VecDeque<PlannedFault>,
     wishes: Vec<VecDeque<Nanos>>,
     now: Nanos,
-    queue: Queue,
+    queue: EventQueue,
     servers: Vec<Server>,
     net: Net,
     clients: Vec<Client>,
@@ -85,11 +85,11 @@ pub struct World {
     crashes: Rand,
     /// The server of each request, and from when it can learn that the client has disconnected.
     asked: BTreeMap<Tag, (usize, Nanos)>,
-    holds: Holds,
+    holds: RequestDelays,
     /// The storages behind the locks. Each refuses a lower fence than it has seen.
     stores: BTreeMap<Key, Fence>,
     phase: Phase,
-    graphs: Graphs,
+    graphs: PatternState,
     /// The servers that must work in the liveness phase.
     core: Vec<usize>,
     rounds: u64,
@@ -146,7 +146,7 @@ impl World {
             faults: plan.faults.iter().copied().collect(),
             wishes: wishes.collect(),
             now: 0,
-            queue: Queue::default(),
+            queue: EventQueue::default(),
             servers,
             net: Net::new(seed, plan.servers, plan.net.clone()),
             clients,
@@ -157,10 +157,10 @@ impl World {
             wire: Rand::stream(seed, "client wire"),
             crashes: Rand::stream(seed, "crashes"),
             asked: BTreeMap::new(),
-            holds: Holds::default(),
+            holds: RequestDelays::default(),
             stores: BTreeMap::new(),
             phase: Phase::Safety,
-            graphs: Graphs::new(seed),
+            graphs: PatternState::new(seed),
             core: Vec::new(),
             rounds: 0,
             leader_isolated: None,
@@ -178,9 +178,9 @@ impl World {
         let net = &world.plan.net;
         world.checkers.history.callers.is_judged = net.duplicate_ppm == 0 && net.replay_ppm == 0;
         match world.trace.print() {
-            Print::No => {}
-            Print::All => println!("{:?}", world.plan), // all drawn options
-            Print::Words => println!("{HEAD}"),
+            Verbosity::No => {}
+            Verbosity::All => println!("{:?}", world.plan), // all drawn options
+            Verbosity::Words => println!("{HEAD}"),
         }
         world.begin();
         world
@@ -196,7 +196,7 @@ impl World {
         }
         self.expect_fault();
         if self.plan.graphs {
-            self.plan_graph(SECOND, failure_patterns::Step::Mend);
+            self.plan_graph(SECOND, failure_patterns::PatternStep::Mend);
         }
         if self.plan.users > 0 {
             self.queue.push(0, Event::Rights);
@@ -221,7 +221,9 @@ impl World {
         self.wishes[client].pop_front();
         self.schedule_decision(client);
         if self.phase != Phase::Draining {
-            self.with_client(client, |client, scene| client.wake(Why::Decide, scene));
+            self.with_client(client, |client, scene| {
+                client.wake(WakeReason::Decide, scene)
+            });
         }
     }
 
@@ -229,7 +231,9 @@ impl World {
     fn drain(&mut self) {
         self.phase = Phase::Draining;
         for client in 0..self.clients.len() {
-            self.with_client(client, |client, scene| client.wake(Why::Decide, scene));
+            self.with_client(client, |client, scene| {
+                client.wake(WakeReason::Decide, scene)
+            });
         }
     }
 
@@ -366,14 +370,14 @@ impl World {
 
     fn power_on(&mut self, index: usize) {
         let server = &mut self.servers[index];
-        if server.is_gone || !matches!(server.life, Life::Down) {
+        if server.is_gone || !matches!(server.life, ServerState::Down) {
             return;
         }
         if !server.is_founder() && !self.join(index) {
             return;
         }
         let server = &mut self.servers[index];
-        if server.door.lost == Some(Lost::Asks) {
+        if server.door.lost == Some(DataLoss::Asks) {
             return self.ask_to_found(index);
         }
         server.start += 1;
@@ -398,7 +402,7 @@ impl World {
     /// Crashes a server.
     fn crash(&mut self, index: usize, why: Mark) {
         let server = &mut self.servers[index];
-        if matches!(server.life, Life::Down) {
+        if matches!(server.life, ServerState::Down) {
             return;
         }
         let opening = server.is_opening();
@@ -417,13 +421,13 @@ impl World {
         self.mark_absence(index);
         let server = &mut self.servers[index];
         let fate = match self.crashes.below(6) {
-            0 => Fate::Lost,
-            1 => Fate::Kept,
-            2 | 3 if why != Mark::PowerCut => Fate::Cached,
-            _ => Fate::Mixed,
+            0 => CrashMode::Lost,
+            1 => CrashMode::Kept,
+            2 | 3 if why != Mark::PowerCut => CrashMode::Cached,
+            _ => CrashMode::Mixed,
         };
         server.disk.crash(fate, &mut self.crashes, &mut self.marks);
-        server.life = Life::Down;
+        server.life = ServerState::Down;
         server.start += 1;
         server.crash_in = None;
         if self.phase == Phase::Safety || self.core.contains(&index) {

@@ -14,7 +14,7 @@ mod client_room {
     pub(crate) mod world;
 }
 
-use client_room::world::{Seen, World};
+use client_room::world::{RunStats, World};
 
 /// The number of seeds. Each one is a run with twenty seconds of faults.
 const SEEDS: u64 = 20;
@@ -29,7 +29,7 @@ fn number_from_env(name: &str) -> Option<u64> {
 
 #[test]
 fn two_clients_never_believe_in_one_lock_and_all_is_well_after_the_faults() {
-    let mut seen = Seen::default();
+    let mut seen = RunStats::default();
     let first = number_from_env("TENURE_SEED").unwrap_or(1);
     let seeds = number_from_env("TENURE_SEEDS").unwrap_or(SEEDS);
     for seed in first..first + seeds {
@@ -56,7 +56,7 @@ fn two_clients_never_believe_in_one_lock_and_all_is_well_after_the_faults() {
 }
 
 /// Without that the checks would mean nothing.
-fn assert_faults_had_an_effect(seen: &Seen) {
+fn assert_faults_had_an_effect(seen: &RunStats) {
     assert!(seen.grants > 500, "{seen:?}");
     assert!(seen.lost > 20, "{seen:?}");
     assert!(seen.replayed > 5, "{seen:?}");

@@ -1,8 +1,8 @@
 //! The transcripts about Multi-Paxos match the code, and no script violates a property.
 
-use tenure_sim::scripted::scripts::{BUGS, PAGES, Page, Verdict, compare};
+use tenure_sim::scripted::scripts::{BUGS, PAGES, Script, TranscriptStatus, compare};
 
-fn all() -> impl Iterator<Item = &'static Page> {
+fn all() -> impl Iterator<Item = &'static Script> {
     PAGES.iter().chain(BUGS)
 }
 
@@ -10,7 +10,7 @@ fn all() -> impl Iterator<Item = &'static Page> {
 fn every_page_is_played_as_it_stands() {
     for page in all() {
         let verdict = compare(page).expect("the page has its file");
-        assert_eq!(verdict, Verdict::Same, "{}", page.name);
+        assert_eq!(verdict, TranscriptStatus::Same, "{}", page.name);
     }
 }
 

@@ -16,9 +16,9 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 use tenure_core::base::ids::{RequestId, Slot};
-use tenure_core::node::input::{Ask, Proof};
+use tenure_core::node::input::{ClientRequest, Proof};
 use tenure_core::protocol::answer::Answer;
-use tenure_core::protocol::command::{Client, Life, Mode};
+use tenure_core::protocol::command::{Lifetime, Mode, RetryIdentity};
 use tenure_core::protocol::key::Key;
 use tenure_core::wire::client::ServerMessage;
 use tenure_core::wire::codes;
@@ -161,8 +161,8 @@ fn path(number: u64) -> String {
 }
 
 /// The request that acquires lock `number`.
-fn take(number: u64) -> Ask {
-    let life = Life::Lease { ttl_ms: TTL_MS };
+fn take(number: u64) -> ClientRequest {
+    let life = Lifetime::Lease { ttl_ms: TTL_MS };
     let path = path(number);
     acquire(&path, Mode::Exclusive, life, Duration::ZERO, "restart")
 }
@@ -194,12 +194,12 @@ fn work(address: SocketAddr, numbers: RangeInclusive<u64>) {
 struct Worker {
     native: Native,
     /// The requests without an answer.
-    open: BTreeMap<RequestId, Ask>,
+    open: BTreeMap<RequestId, ClientRequest>,
 }
 
 impl Worker {
-    fn say(&mut self, id: RequestId, ask: Ask) {
-        let said = self.native.say(id, &Client::None, &ask);
+    fn say(&mut self, id: RequestId, ask: ClientRequest) {
+        let said = self.native.say(id, &RetryIdentity::None, &ask);
         said.expect("it listens");
         self.open.insert(id, ask);
     }
@@ -226,7 +226,7 @@ impl Worker {
                         token,
                         bound: None,
                     };
-                    self.say(id(number, 2), Ask::release(proof));
+                    self.say(id(number, 2), ClientRequest::release(proof));
                 }
             }
             ServerMessage::Decided {
@@ -252,7 +252,7 @@ const fn is_granted(message: &ServerMessage) -> bool {
 fn first_answer(address: SocketAddr, number: u64, begun: Instant) {
     loop {
         let asked = Native::connect(address, PATIENCE).and_then(|mut native| {
-            native.ask(id(number, 1), &Client::None, &take(number), PATIENCE)
+            native.ask(id(number, 1), &RetryIdentity::None, &take(number), PATIENCE)
         });
         if asked.is_ok_and(|answered| is_granted(&answered.message)) {
             return;
@@ -266,7 +266,7 @@ fn first_answer(address: SocketAddr, number: u64, begun: Instant) {
 fn is_held(address: SocketAddr, number: u64) {
     let mut native = Native::connect(address, PATIENCE).expect("it listens");
     let other = id(number, 3);
-    let answered = native.ask(other, &Client::None, &take(number), PATIENCE);
+    let answered = native.ask(other, &RetryIdentity::None, &take(number), PATIENCE);
     let message = answered.expect("it answers").message;
     let is_held = matches!(&message, ServerMessage::Rejected(no) if no.code == codes::HELD.number);
     assert!(is_held, "{message:?}");

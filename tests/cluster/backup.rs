@@ -18,7 +18,7 @@ mod refused;
 
 /// A change that the old cluster answered, and its position in the log.
 #[derive(Debug)]
-struct Done {
+struct AckedChange {
     index: u64,
     answer: Value,
 }
@@ -27,11 +27,11 @@ struct Done {
 #[derive(Debug, Default)]
 struct Round {
     name: String,
-    granted: Option<Done>,
+    granted: Option<AckedChange>,
     /// `Some(None)` if the release got no answer.
-    released: Option<Option<Done>>,
-    pushed: Option<Done>,
-    session: Option<Done>,
+    released: Option<Option<AckedChange>>,
+    pushed: Option<AckedChange>,
+    session: Option<AckedChange>,
 }
 
 /// Clients that go on until their server gives no answer.
@@ -46,14 +46,19 @@ fn ask(http: &mut Http, method: &str, target: &str, headers: &[(&str, &str)]) ->
     answer.expect("the server answers")
 }
 
-fn done(http: &mut Http, method: &str, target: &str, headers: &[(&str, &str)]) -> Option<Done> {
+fn done(
+    http: &mut Http,
+    method: &str,
+    target: &str,
+    headers: &[(&str, &str)],
+) -> Option<AckedChange> {
     let response = http.ask(method, target, headers, PATIENCE).ok()?;
     let index = response.header("lock-index")?.parse().ok()?;
     let answer = (response.status < 300).then(|| response.json())?;
-    Some(Done { index, answer })
+    Some(AckedChange { index, answer })
 }
 
-impl Done {
+impl AckedChange {
     fn text(&self, field: &str) -> &str {
         self.answer[field].as_str().expect("it is a text")
     }
@@ -176,7 +181,10 @@ fn restore(count: usize, old: &Members, (file, status): &(PathBuf, Value)) -> Me
 fn has_all_up_to(index: u64, rounds: &[Round], server: SocketAddr) -> u64 {
     let http = &mut Http::connect(server, PATIENCE).expect("it listens");
     let granted = rounds.iter().filter_map(|round| round.granted.as_ref());
-    let mut fence = granted.map(Done::fence).max().expect("there were grants");
+    let mut fence = granted
+        .map(AckedChange::fence)
+        .max()
+        .expect("there were grants");
     for round in rounds {
         if let Some(pushed) = &round.pushed {
             let items = ask(
@@ -323,7 +331,7 @@ fn the_leader_and_a_quorum_only_server_have_the_last_answered_change() {
         let held = ask(http, "GET", "/v1/locks/last", &[]).json();
         assert_eq!(
             held["holders"][0]["fence"].as_u64(),
-            last.get().map(Done::fence)
+            last.get().map(AckedChange::fence)
         );
     }
 }

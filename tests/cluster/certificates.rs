@@ -20,12 +20,12 @@ use tenure_tests::process::Process;
 const DAY: u64 = 86_400;
 
 /// The certificate authority of a company.
-struct Company {
+struct CompanyCa {
     issuer: Issuer<'static, KeyPair>,
     pem: String,
 }
 
-impl Company {
+impl CompanyCa {
     fn new(name: &str) -> Self {
         let key = KeyPair::generate().expect("there are random numbers");
         let mut params = CertificateParams::default();
@@ -230,7 +230,7 @@ async fn metric(stream: &mut Stream, name: &str) -> u64 {
 /// Writes a new pair, and lets the clients work until the server uses it.
 async fn renew(
     server: &Server,
-    (by, ends): (&Company, u64),
+    (by, ends): (&CompanyCa, u64),
     http: &mut Stream,
     workers: &[&Worker],
 ) {
@@ -258,7 +258,7 @@ fn a_hundred_certificates_and_a_new_authority_end_no_connection_and_no_lock() {
 }
 
 async fn change_all() {
-    let (old, new) = (Company::new("old"), Company::new("new"));
+    let (old, new) = (CompanyCa::new("old"), CompanyCa::new("new"));
     let server = Server::start(&old.pem);
     let now = clock::since_1970().as_secs();
     let cluster = authority_of(&server.operate(&["user", "add", "ci", "--ttl", "40d"]));
@@ -273,7 +273,7 @@ async fn change_all() {
             .contains("ok")
     );
 
-    let watch = async |by: &Company| {
+    let watch = async |by: &CompanyCa| {
         let connected = by.dialer("prometheus", cluster).connect(server.http).await;
         connected.expect("it listens")
     };

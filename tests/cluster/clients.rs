@@ -1,7 +1,7 @@
 //! Clients of both protocols that get an answer whatever happens to the servers: they repeat a
 //! request at other servers until one answers.
 
-use crate::oracle::Entered;
+use crate::oracle::Arrival;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -9,15 +9,15 @@ use tenure_core::base::hash::hash64_after;
 use tenure_core::base::ids::{Seed, SessionId};
 use tenure_core::base::rng::Rng;
 use tenure_core::node::input::Token;
-use tenure_core::protocol::command::{Life, Mode};
+use tenure_core::protocol::command::{Lifetime, Mode};
 use tenure_core::wire::codes;
 
 mod http;
 mod native;
 mod pauses;
 
-pub(crate) use http::{HttpSeat, Wanted};
-pub(crate) use native::{Again, NativeSeat};
+pub(crate) use http::{HttpClient, RepeatableRequest};
+pub(crate) use native::{NativeClient, RepeatableClaim};
 use pauses::Pauses;
 
 /// How long one try may take before the next server is asked. Longer than an election.
@@ -45,7 +45,7 @@ pub(crate) struct Grant {
     pub(crate) session: Option<SessionId>,
     /// When the request was first sent. The ttl counts from here.
     pub(crate) sent: Instant,
-    pub(crate) entered: Option<Entered>,
+    pub(crate) entered: Option<Arrival>,
     pub(crate) is_replayed: bool,
 }
 
@@ -54,13 +54,12 @@ pub(crate) struct Grant {
 pub(crate) struct Claim {
     pub(crate) key: String,
     pub(crate) mode: Mode,
-    pub(crate) life: Life,
+    pub(crate) life: Lifetime,
     pub(crate) wait: Duration,
 }
 
-/// The result of an acquire.
 #[derive(Debug)]
-pub(crate) enum Ended {
+pub(crate) enum AcquireOutcome {
     Granted(Grant),
     /// A refusal, with its code.
     Refused(u16),

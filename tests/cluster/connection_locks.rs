@@ -1,7 +1,7 @@
 //! Connection locks last as long as any server has the client.
 
 use std::time::Duration;
-use tenure_client::{Client, News, Options, SessionOptions, codes};
+use tenure_client::{Client, GrantEvent, Options, SessionOptions, codes};
 use tenure_rt::block_on;
 use tenure_tests::balancer::Balancer;
 use tenure_tests::members::{Members, PATIENCE};
@@ -37,7 +37,7 @@ fn a_connection_lock_lasts_while_any_server_is_reached() {
         let wait = rival.lock("a").wait(TTL + GRACE).acquire().await;
         let refused = wait.expect_err("its owner has met another server");
         assert!(refused.is(codes::WAIT_TIMEOUT), "{refused}");
-        assert!(matches!(guard.news(), News::Until(Some(_))));
+        assert!(matches!(guard.news(), GrantEvent::Until(Some(_))));
 
         drop(balancer);
         // At least two thirds of the ttl are left.
@@ -45,7 +45,10 @@ fn a_connection_lock_lasts_while_any_server_is_reached() {
         let next = next.expect("the holder is disconnected");
         assert!(next.fence() > guard.fence());
         let news = guard.news();
-        assert!(matches!(news, News::Jeopardy | News::Lost(_)), "{news:?}");
+        assert!(
+            matches!(news, GrantEvent::Jeopardy | GrantEvent::Lost(_)),
+            "{news:?}"
+        );
     })
     .expect("the runtime starts");
 }

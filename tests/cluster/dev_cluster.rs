@@ -11,13 +11,13 @@ use tenure_tests::members::{Members, PATIENCE};
 use tenure_tests::process::{Process, is_alive, signal_process};
 
 /// Three servers of `serve --dev`, and the process that started them.
-struct Tried {
+struct DevCluster {
     servers: Process,
     port: u16,
     _folder: tempfile::TempDir,
 }
 
-impl Tried {
+impl DevCluster {
     fn start() -> Self {
         let folder = tempfile::tempdir().expect("a folder can be made");
         let port = free_ports();
@@ -52,7 +52,7 @@ impl Tried {
     }
 }
 
-impl Drop for Tried {
+impl Drop for DevCluster {
     fn drop(&mut self) {
         // When asked to stop, the process stops its servers. When it is killed, they end with its
         // pipe.
@@ -93,7 +93,7 @@ fn granted(response: &Response) -> (u64, String) {
 
 /// Repeats a request until the answer does not depend on the election.
 fn persist(
-    tried: &Tried,
+    tried: &DevCluster,
     member: u16,
     method: &str,
     target: &str,
@@ -111,7 +111,7 @@ fn persist(
 
 #[test]
 fn a_waiting_request_gets_its_lock_although_the_leader_is_killed() {
-    let tried = Tried::start();
+    let tried = DevCluster::start();
     let (leader, pid) = tried.leader(0);
     let follower = 1 + leader % 3;
     let other = 1 + follower % 3;
@@ -163,7 +163,7 @@ fn a_waiting_request_gets_its_lock_although_the_leader_is_killed() {
 }
 
 /// Waits until this many clients wait for the lock.
-fn waiting(tried: &Tried, member: u16, count: u64) {
+fn waiting(tried: &DevCluster, member: u16, count: u64) {
     let until = Instant::now() + PATIENCE;
     loop {
         let response = persist(tried, member, "GET", "/v1/locks/deploy/prod", &[]);

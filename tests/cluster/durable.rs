@@ -1,33 +1,36 @@
 //! Locks that were acknowledged before all servers are killed, and that must still exist
 //! afterwards.
 
-use crate::clients::{Again, Claim, Ended, Grant, HttpSeat, NativeSeat, Servers, Wanted};
+use crate::clients::{
+    AcquireOutcome, Claim, Grant, HttpClient, NativeClient, RepeatableClaim, RepeatableRequest,
+    Servers,
+};
 use std::sync::Arc;
 use std::time::Duration;
 use tenure_core::base::ids::{Fence, SessionId};
-use tenure_core::protocol::command::{Life, Mode};
+use tenure_core::protocol::command::{Lifetime, Mode};
 
 const LOCKS: u64 = 16;
 const WAIT: Duration = Duration::from_secs(3600);
 
 /// Static locks; sessions, each with its own lock and a position in the queue of a static lock; and
 /// behind each a waiting claim that only has an `Idempotency-Key`.
-pub(crate) struct Kept {
+pub(crate) struct DurableLocks {
     /// The client that took the static locks and checks them.
-    owner: NativeSeat,
-    stands: Vec<Stand>,
+    owner: NativeClient,
+    stands: Vec<LockWithWaiters>,
 }
 
-struct Stand {
+struct LockWithWaiters {
     lock: Grant,
-    session: NativeSeat,
+    session: NativeClient,
     own: Grant,
-    waiting: (u64, Claim, Again),
-    keyed: HttpSeat,
-    behind: (u64, Claim, Wanted),
+    waiting: (u64, Claim, RepeatableClaim),
+    keyed: HttpClient,
+    behind: (u64, Claim, RepeatableRequest),
 }
 
-fn claim(key: String, life: Life, wait: Duration) -> Claim {
+fn claim(key: String, life: Lifetime, wait: Duration) -> Claim {
     Claim {
         key,
         mode: Mode::Exclusive,
@@ -36,37 +39,37 @@ fn claim(key: String, life: Life, wait: Duration) -> Claim {
     }
 }
 
-fn granted(ended: Ended) -> Grant {
+fn granted(ended: AcquireOutcome) -> Grant {
     match ended {
-        Ended::Granted(grant) => grant,
-        Ended::Refused(code) => panic!("refused with {code}"),
-        Ended::NoAnswer(why) => panic!("{why}"),
+        AcquireOutcome::Granted(grant) => grant,
+        AcquireOutcome::Refused(code) => panic!("refused with {code}"),
+        AcquireOutcome::NoAnswer(why) => panic!("{why}"),
     }
 }
 
-impl Kept {
+impl DurableLocks {
     pub(crate) fn prepare(servers: &Servers, seed: u64) -> Self {
-        let mut owner = NativeSeat::new(servers, seed, "owner".to_owned());
+        let mut owner = NativeClient::new(servers, seed, "owner".to_owned());
         let stands = (0..LOCKS).map(|number| {
             let name = |kind: &str| format!("{kind}{number}");
-            let lock = claim(format!("static/{number}"), Life::Static, Duration::ZERO);
+            let lock = claim(format!("static/{number}"), Lifetime::Static, Duration::ZERO);
             let lock = granted(owner.acquire(&lock).0);
-            let mut session = NativeSeat::new(servers, seed, name("session"));
+            let mut session = NativeClient::new(servers, seed, name("session"));
             session
                 .open_session(&name("keeps"))
                 .expect("a session opens");
-            let own = claim(format!("own/{number}"), Life::Session, Duration::ZERO);
+            let own = claim(format!("own/{number}"), Lifetime::Session, Duration::ZERO);
             let own = granted(session.acquire(&own).0);
-            let waits = claim(lock.key.clone(), Life::Session, WAIT);
+            let waits = claim(lock.key.clone(), Lifetime::Session, WAIT);
             let (ticket, again) = session.queue(&waits).expect("it waits");
             // A client that was told to ask again may be away for longer than one that was
             // disconnected.
-            let mut keyed = HttpSeat::new(servers, seed, name("keyed"), Arc::default());
-            let lease = Life::Lease { ttl_ms: 60_000 };
+            let mut keyed = HttpClient::new(servers, seed, name("keyed"), Arc::default());
+            let lease = Lifetime::Lease { ttl_ms: 60_000 };
             let behind = claim(lock.key.clone(), lease, WAIT);
             let (second, retry) = keyed.queue(&behind).expect("it waits");
             assert!(ticket < second, "tickets rise");
-            Stand {
+            LockWithWaiters {
                 lock,
                 session,
                 own,

@@ -3,11 +3,11 @@
 use std::process::Command;
 use std::time::{Duration, Instant};
 use tenure_core::base::ids::{RequestId, RequestSeq, Slot};
-use tenure_core::node::input::Ask;
+use tenure_core::node::input::ClientRequest;
 use tenure_core::protocol::answer::Answer;
-use tenure_core::protocol::command::{Acquire, Client, Life, Mode};
+use tenure_core::protocol::command::{Acquire, Lifetime, Mode, RetryIdentity};
 use tenure_core::protocol::key::Key;
-use tenure_core::protocol::lock_set::{Part, Parts};
+use tenure_core::protocol::lock_set::{LockSet, Part};
 use tenure_core::wire::client::ServerMessage;
 use tenure_tests::binary::tenure;
 use tenure_tests::members::{Members, PATIENCE};
@@ -45,22 +45,22 @@ fn answer(native: &mut Native) -> (Answer, Slot) {
     }
 }
 
-fn ask(native: &mut Native, ask: &Ask) -> Answer {
-    let sent = native.say(RequestId::default(), &Client::None, ask);
+fn ask(native: &mut Native, ask: &ClientRequest) -> Answer {
+    let sent = native.say(RequestId::default(), &RetryIdentity::None, ask);
     sent.expect("it reads");
     answer(native).0
 }
 
 /// Takes the locks of the backlog. `terms` gives the client and the life of the claim with a number.
-fn take_many(native: &mut Native, terms: impl Fn(u64) -> (Client, Life)) {
+fn take_many(native: &mut Native, terms: impl Fn(u64) -> (RetryIdentity, Lifetime)) {
     for number in 1..=CLAIMS {
         let part = |nth| Part {
             key: Key::from_path(&format!("{number}/{nth}")).expect("it is a path"),
             mode: Mode::Exclusive,
         };
-        let parts = Parts::new((0..64).map(part).collect()).expect("they differ");
+        let parts = LockSet::new((0..64).map(part).collect()).expect("they differ");
         let (client, life) = terms(number);
-        let claim = Ask::Acquire(Acquire::of(parts, life));
+        let claim = ClientRequest::Acquire(Acquire::of(parts, life));
         let sent = native.say(RequestId::new(number.into()), &client, &claim);
         sent.expect("it reads");
         if number % BATCH == 0 {
@@ -75,9 +75,9 @@ struct Waiter(Native);
 impl Waiter {
     /// Takes the lock with a lease, and then waits for it.
     fn after_lease(mut native: Native, path: &str, ttl_ms: u64) -> Self {
-        for life in [Life::Lease { ttl_ms }, Life::Static] {
+        for life in [Lifetime::Lease { ttl_ms }, Lifetime::Static] {
             let claim = acquire(path, Mode::Exclusive, life, WAIT, "quiet");
-            let sent = native.say(RequestId::default(), &Client::None, &claim);
+            let sent = native.say(RequestId::default(), &RetryIdentity::None, &claim);
             sent.expect("it reads");
         }
         assert!(matches!(answer(&mut native).0, Answer::Granted(_)));
@@ -99,7 +99,7 @@ impl Waiter {
 fn leases_of_all_zones_pass_on_before_the_last_lock_of_a_closed_session() {
     let members = start();
     let mut owner = connect(&members, "default");
-    let open = Ask::OpenSession {
+    let open = ClientRequest::OpenSession {
         ttl_ms: 600_000,
         identifier: Vec::new().into(),
         threads: true,
@@ -109,23 +109,23 @@ fn leases_of_all_zones_pass_on_before_the_last_lock_of_a_closed_session() {
         panic!("no session")
     };
     take_many(&mut owner, |number| {
-        let client = Client::Session {
+        let client = RetryIdentity::Session {
             id: session,
             seq: RequestSeq::new(number),
             done_through: RequestSeq::new(number.saturating_sub(BATCH)),
         };
-        (client, Life::Session)
+        (client, Lifetime::Session)
     });
     let mut last = connect(&members, "default");
     let path = format!("{CLAIMS}/0");
-    let claim = acquire(&path, Mode::Exclusive, Life::Static, WAIT, "last");
+    let claim = acquire(&path, Mode::Exclusive, Lifetime::Static, WAIT, "last");
     assert!(matches!(ask(&mut last, &claim), Answer::Queued { .. }));
     // The end of one lease tells when to close the session: shortly before the end of the others.
     let clock = Waiter::after_lease(connect(&members, "quiet"), "clock", 500);
     let zones = ["default", "quiet"];
     let quiet = zones.map(|zone| Waiter::after_lease(connect(&members, zone), "lease", 550));
     clock.granted_at();
-    let closed = ask(&mut owner, &Ask::CloseSession { session });
+    let closed = ask(&mut owner, &ClientRequest::CloseSession { session });
     assert!(matches!(closed, Answer::SessionClosed { .. }), "{closed:?}");
     let (quiet, last) = (quiet.map(Waiter::granted_at), Waiter(last).granted_at());
     assert!(quiet.iter().all(|slot| *slot < last), "{quiet:?} {last:?}");
@@ -137,7 +137,7 @@ fn a_lease_passes_on_before_the_earlier_leases_of_another_zone() {
     let end = Instant::now() + Duration::from_secs(5);
     let ttl_ms = || (end.saturating_duration_since(Instant::now()).as_millis() as u64).max(500);
     take_many(&mut connect(&members, "default"), |_| {
-        (Client::None, Life::Lease { ttl_ms: ttl_ms() })
+        (RetryIdentity::None, Lifetime::Lease { ttl_ms: ttl_ms() })
     });
     let last = Waiter::after_lease(connect(&members, "default"), "last", ttl_ms() + 50);
     let quiet = Waiter::after_lease(connect(&members, "quiet"), "lease", ttl_ms() + 100);

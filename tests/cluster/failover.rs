@@ -5,7 +5,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 use tenure_core::base::ids::RequestId;
 use tenure_core::protocol::answer::Answer;
-use tenure_core::protocol::command::{Client, Life, Mode};
+use tenure_core::protocol::command::{Lifetime, Mode, RetryIdentity};
 use tenure_core::wire::client::ServerMessage;
 use tenure_tests::members::{Members, PATIENCE};
 use tenure_tests::native::{Native, acquire};
@@ -39,11 +39,11 @@ impl Probe {
     fn is_granted(&mut self) -> bool {
         static CLAIMS: AtomicU64 = AtomicU64::new(0);
         let number = CLAIMS.fetch_add(1, Ordering::Relaxed);
-        let life = Life::Lease { ttl_ms: 600_000 };
+        let life = Lifetime::Lease { ttl_ms: 600_000 };
         let path = format!("failover/{number}");
         let ask = acquire(&path, Mode::Exclusive, life, Duration::ZERO, "probe");
         let id = RequestId::new(u128::from(number) << 64 | 1);
-        let answered = self.0.ask(id, &Client::None, &ask, PATIENCE);
+        let answered = self.0.ask(id, &RetryIdentity::None, &ask, PATIENCE);
         let message = answered.expect("its own wire is whole").message;
         matches!(
             message,

@@ -6,7 +6,7 @@ use crate::membership::{listed, votes};
 use std::fs;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
-use tenure_client::{Client, Key, News, Options, SessionOptions};
+use tenure_client::{Client, GrantEvent, Key, Options, SessionOptions};
 use tenure_rt::block_on;
 use tenure_tests::balancer::Balancer;
 use tenure_tests::http::Http;
@@ -135,7 +135,7 @@ fn a_client_that_knows_only_a_balancer_keeps_its_lock_while_members_die() {
             let key = Key::from_path("a").expect("it is a path");
             let seen = client.inspect(key).await.expect("another one answers");
             assert_eq!(seen.value.holders[0].fence, guard.fence());
-            assert!(matches!(guard.news(), News::Until(Some(_))));
+            assert!(matches!(guard.news(), GrantEvent::Until(Some(_))));
             members.start(met);
             members.leader(PATIENCE);
         }

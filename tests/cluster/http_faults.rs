@@ -1,6 +1,6 @@
 //! HTTP clients, while servers are killed, stopped and cut off at random.
 
-use crate::clients::{Claim, Ended, HttpSeat, Servers, is_passing};
+use crate::clients::{AcquireOutcome, Claim, HttpClient, Servers, is_passing};
 use crate::faults::{progress, say};
 use crate::http_oracle::Event;
 use crate::kill::{same_digests, seed, servers};
@@ -13,7 +13,7 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 use tenure_core::base::ids::Seed;
 use tenure_core::base::rng::Rng;
-use tenure_core::protocol::command::{Life, Mode};
+use tenure_core::protocol::command::{Lifetime, Mode};
 use tenure_tests::http::Http;
 use tenure_tests::members::{Members, PATIENCE};
 use tenure_tests::network::in_own_network;
@@ -146,19 +146,19 @@ fn ask_alone(
     };
     let (load, is_over) = (Arc::clone(load), Arc::clone(is_over));
     let (told, name) = (Arc::clone(&load.told), format!("lone{number}"));
-    let mut seat = HttpSeat::new(&servers, load.seed, name, told);
+    let mut seat = HttpClient::new(&servers, load.seed, name, told);
     thread::spawn(move || {
         for turn in 0_u64.. {
             let claim = Claim {
                 key: format!("k/lone/{number}/{turn}"),
                 mode: Mode::Exclusive,
-                life: Life::Static,
+                life: Lifetime::Static,
                 wait: Duration::ZERO,
             };
             match seat.acquire(&claim, false).0 {
-                Ended::Granted(_) if !is_over.load(Ordering::SeqCst) => {}
-                Ended::Granted(_) => return,
-                Ended::Refused(code) if is_passing(code) => {
+                AcquireOutcome::Granted(_) if !is_over.load(Ordering::SeqCst) => {}
+                AcquireOutcome::Granted(_) => return,
+                AcquireOutcome::Refused(code) if is_passing(code) => {
                     return load.oracle.count("given up");
                 }
                 ended => return load.oracle.wrong(format!("at a lone server: {ended:?}")),

@@ -8,7 +8,7 @@ use tenure_tests::http::Response;
 
 /// What a client knows about a request from the answers to all its tries.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub(crate) enum Fate {
+pub(crate) enum KnownOutcome {
     /// The request was not executed, and never will be.
     #[default]
     NotDone,
@@ -17,7 +17,7 @@ pub(crate) enum Fate {
     Unknown,
 }
 
-impl Fate {
+impl KnownOutcome {
     /// The knowledge after one more try, with its answer if there was one.
     pub(crate) fn after(self, answer: Option<&Response>) -> Self {
         let Some(answer) = answer else {
@@ -89,9 +89,9 @@ impl Event {
 
 /// What all clients were told.
 #[derive(Debug, Default)]
-pub(crate) struct Told {
+pub(crate) struct HttpOracle {
     /// The outcome of each claim, by its `Idempotency-Key`, which is also the name of its holder.
-    claims: Mutex<BTreeMap<String, Fate>>,
+    claims: Mutex<BTreeMap<String, KnownOutcome>>,
     reads: Mutex<Vec<Read>>,
     /// Answers that can't be true whatever the log contains.
     lies: Mutex<Vec<String>>,
@@ -103,15 +103,15 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-impl Told {
+impl HttpOracle {
     /// Records a try of the claim `key`.
     pub(crate) fn tried(&self, key: &str, answer: Option<&Response>) {
         let mut claims = lock(&self.claims);
         let fate = claims.entry(key.to_owned()).or_default();
         let now = fate.after(answer);
-        if *fate != Fate::Done {
+        if *fate != KnownOutcome::Done {
             *fate = now;
-        } else if now == Fate::NotDone {
+        } else if now == KnownOutcome::NotDone {
             let lie = format!("claim {key} was granted, and is told not to have been: {answer:?}");
             lock(&self.lies).push(lie);
         }
@@ -123,7 +123,7 @@ impl Told {
     }
 
     /// What is known about the claim `key`.
-    pub(crate) fn fate(&self, key: &str) -> Fate {
+    pub(crate) fn fate(&self, key: &str) -> KnownOutcome {
         lock(&self.claims).get(key).copied().unwrap_or_default()
     }
 
@@ -177,9 +177,9 @@ impl Told {
         for (key, fate) in &*lock(&self.claims) {
             let times = granted.get(&**key).copied().unwrap_or_default();
             let is_true = match fate {
-                Fate::NotDone => times == 0,
-                Fate::Done => times == 1,
-                Fate::Unknown => times <= 1,
+                KnownOutcome::NotDone => times == 0,
+                KnownOutcome::Done => times == 1,
+                KnownOutcome::Unknown => times <= 1,
             };
             if !is_true {
                 wrong.push(format!(

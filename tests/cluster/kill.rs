@@ -1,7 +1,7 @@
 //! Two hundred clients, while servers are killed and stopped.
 
 use crate::clients::Servers;
-use crate::durable::Kept;
+use crate::durable::DurableLocks;
 use crate::{faults, workload};
 use std::sync::Arc;
 use std::thread;
@@ -25,7 +25,7 @@ fn no_promise_is_broken_by_killing_and_stopping_servers() {
     let mut members = Members::new(3);
     members.start_all();
     let servers = servers(&members, 3);
-    let mut kept = Kept::prepare(&servers, seed);
+    let mut kept = DurableLocks::prepare(&servers, seed);
     let (load, clients) = workload::begin(servers, seed, CLIENTS);
 
     faults::in_turn(&mut members, &load);

@@ -7,7 +7,7 @@ use std::process::Command;
 use std::thread;
 use std::time::{Duration, Instant};
 use tenure_core::base::ids::RequestId;
-use tenure_core::protocol::command::{Client, Life, Mode};
+use tenure_core::protocol::command::{Lifetime, Mode, RetryIdentity};
 use tenure_core::wire::client::{ServerMessage, opcodes};
 use tenure_tests::binary::tenure;
 use tenure_tests::http::{Http, Response};
@@ -95,8 +95,14 @@ fn requests_that_were_held_for_ten_seconds_take_no_effect() {
     let sent = config.say("PATCH", "/v1/config?members_min=2", &[], "");
     sent.expect("the kernel takes it");
     queued.push(config);
-    let claim = acquire("a", Mode::Exclusive, Life::Static, Duration::ZERO, "ann");
-    let sent = native.say(RequestId::new(1), &Client::None, &claim);
+    let claim = acquire(
+        "a",
+        Mode::Exclusive,
+        Lifetime::Static,
+        Duration::ZERO,
+        "ann",
+    );
+    let sent = native.say(RequestId::new(1), &RetryIdentity::None, &claim);
     sent.expect("the kernel takes it");
     outlast_requests(server);
     let others = [leader, paused % 3 + 1];

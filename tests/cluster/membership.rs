@@ -1,7 +1,7 @@
 //! Under load, one server becomes three, then five. A dead one is replaced, three are left, and
 //! finally one.
 
-use crate::durable::Kept;
+use crate::durable::DurableLocks;
 use crate::faults::{progress, say};
 use crate::kill::{same_digests, seed, servers};
 use crate::workload::{self, Load};
@@ -26,7 +26,7 @@ fn a_cluster_grows_replaces_its_dead_and_shrinks_under_load() {
     );
     let mut members = Members::found(7);
     let servers = servers(&members, 7);
-    let mut kept = Kept::prepare(&servers, seed);
+    let mut kept = DurableLocks::prepare(&servers, seed);
     let (load, clients) = workload::begin(servers, seed, CLIENTS);
     join(&mut members, &load, 2);
     join(&mut members, &load, 3);

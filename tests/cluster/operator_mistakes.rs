@@ -37,7 +37,7 @@ fn operators_find_a_way_out_of_whatever_they_did() {
         let mut seed = seed();
         while began.elapsed() < time {
             eprintln!("TENURE_SEED={seed}");
-            let mut site = Site::found(seed);
+            let mut site = Deployment::found(seed);
             for _ in 0..ROUNDS {
                 for _ in 0..=site.rng.below(STEPS) {
                     site.step();
@@ -61,7 +61,7 @@ enum State {
     Removed,
 }
 
-struct Site {
+struct Deployment {
     members: Members,
     rng: Rng,
     /// All servers that were ever started, in order.
@@ -71,7 +71,7 @@ struct Site {
     fence: Value,
 }
 
-impl Site {
+impl Deployment {
     /// One server begins the cluster, and two join it.
     fn found(seed: u64) -> Self {
         let members = Members::new(SERVERS);

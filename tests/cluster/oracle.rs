@@ -16,7 +16,7 @@ pub(crate) struct Held {
     pub(crate) from: Instant,
     /// When the release was sent, or the last moment at which the holder believed in the lock.
     pub(crate) to: Instant,
-    pub(crate) entered: Option<Entered>,
+    pub(crate) entered: Option<Arrival>,
     /// The client, for messages.
     pub(crate) who: String,
 }
@@ -40,14 +40,14 @@ impl fmt::Display for Held {
 
 /// The position in the log at which a claim arrived.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Entered {
+pub(crate) enum Arrival {
     /// The claim was granted at this slot without waiting.
     Granted { slot: u64 },
     /// The claim got this ticket at this slot.
     Queued { slot: u64, ticket: u64 },
 }
 
-impl Entered {
+impl Arrival {
     /// Whether `self` came before `other`, as far as that can be known.
     fn is_before(self, other: Self) -> bool {
         match (self, other) {
@@ -177,16 +177,16 @@ fn judge(held: &[Held]) -> impl Iterator<Item = String> + '_ {
 
 #[cfg(test)]
 mod tests {
-    use super::{Entered, Held, Oracle};
+    use super::{Arrival, Held, Oracle};
     use std::time::{Duration, Instant};
     use tenure_core::protocol::command::Mode;
 
-    struct Story {
+    struct Scenario {
         zero: Instant,
         oracle: Oracle,
     }
 
-    impl Story {
+    impl Scenario {
         fn new() -> Self {
             Self {
                 zero: Instant::now(),
@@ -194,7 +194,7 @@ mod tests {
             }
         }
 
-        fn held(self, fence: u64, mode: Mode, (from, to): (u64, u64), entered: Entered) -> Self {
+        fn held(self, fence: u64, mode: Mode, (from, to): (u64, u64), entered: Arrival) -> Self {
             let at = |ms| self.zero + Duration::from_millis(ms);
             let held = Held {
                 fence,
@@ -213,18 +213,18 @@ mod tests {
         }
     }
 
-    const fn at(slot: u64) -> Entered {
-        Entered::Granted { slot }
+    const fn at(slot: u64) -> Arrival {
+        Arrival::Granted { slot }
     }
 
-    const fn queued(slot: u64) -> Entered {
+    const fn queued(slot: u64) -> Arrival {
         let ticket = slot << 12;
-        Entered::Queued { slot, ticket }
+        Arrival::Queued { slot, ticket }
     }
 
     #[test]
     fn what_a_lock_service_may_show_is_not_wrong() {
-        let story = Story::new()
+        let story = Scenario::new()
             .held(1, Mode::Exclusive, (0, 10), at(1))
             .held(2, Mode::Shared, (10, 40), queued(2))
             .held(3, Mode::Shared, (20, 30), at(5))
@@ -234,57 +234,42 @@ mod tests {
 
     #[test]
     fn two_holders_at_a_time_are_wrong() {
-        let two = Story::new().held(1, Mode::Exclusive, (0, 10), at(1)).held(
-            2,
-            Mode::Exclusive,
-            (9, 12),
-            at(2),
-        );
+        let two = Scenario::new()
+            .held(1, Mode::Exclusive, (0, 10), at(1))
+            .held(2, Mode::Exclusive, (9, 12), at(2));
         assert!(two.wrong().contains("held by two"));
-        let mixed = Story::new()
+        let mixed = Scenario::new()
             .held(1, Mode::Shared, (0, 10), at(1))
             .held(2, Mode::Shared, (1, 2), at(2))
             .held(3, Mode::Exclusive, (9, 12), at(3));
         assert!(mixed.wrong().contains("held by two"));
-        let shared_last = Story::new().held(1, Mode::Exclusive, (0, 10), at(1)).held(
-            2,
-            Mode::Shared,
-            (9, 12),
-            at(2),
-        );
+        let shared_last = Scenario::new()
+            .held(1, Mode::Exclusive, (0, 10), at(1))
+            .held(2, Mode::Shared, (9, 12), at(2));
         assert!(shared_last.wrong().contains("held by two"));
     }
 
     #[test]
     fn fences_that_fall_or_repeat_are_wrong() {
-        let falls = Story::new().held(2, Mode::Exclusive, (0, 10), at(1)).held(
-            1,
-            Mode::Exclusive,
-            (20, 30),
-            at(2),
-        );
+        let falls = Scenario::new()
+            .held(2, Mode::Exclusive, (0, 10), at(1))
+            .held(1, Mode::Exclusive, (20, 30), at(2));
         assert!(falls.wrong().contains("fences fell"));
-        let repeats = Story::new().held(1, Mode::Exclusive, (0, 10), at(1)).held(
-            1,
-            Mode::Exclusive,
-            (20, 30),
-            at(2),
-        );
+        let repeats = Scenario::new()
+            .held(1, Mode::Exclusive, (0, 10), at(1))
+            .held(1, Mode::Exclusive, (20, 30), at(2));
         assert!(repeats.wrong().contains("one fence"));
     }
 
     #[test]
     fn overtaking_is_wrong() {
-        let tickets = Story::new()
+        let tickets = Scenario::new()
             .held(1, Mode::Exclusive, (0, 10), queued(5))
             .held(2, Mode::Exclusive, (20, 30), queued(4));
         assert!(tickets.wrong().contains("out of order"));
-        let newcomer = Story::new().held(1, Mode::Exclusive, (0, 10), at(5)).held(
-            2,
-            Mode::Exclusive,
-            (20, 30),
-            queued(4),
-        );
+        let newcomer = Scenario::new()
+            .held(1, Mode::Exclusive, (0, 10), at(5))
+            .held(2, Mode::Exclusive, (20, 30), queued(4));
         assert!(newcomer.wrong().contains("out of order"));
     }
 

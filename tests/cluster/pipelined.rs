@@ -2,8 +2,8 @@
 
 use std::time::Instant;
 use tenure_core::base::ids::RequestId;
-use tenure_core::node::input::{Ask, Query};
-use tenure_core::protocol::command::{Client, Write};
+use tenure_core::node::input::{ClientRequest, Query};
+use tenure_core::protocol::command::{RetryIdentity, Write};
 use tenure_core::protocol::key::Key;
 use tenure_core::query::Listing;
 use tenure_core::wire::client::ServerMessage;
@@ -26,8 +26,8 @@ fn a_thousand_lists_wait_for_their_client_and_are_all_answered() {
     members.leader(PATIENCE);
     let connect = || Native::connect(members.client(1), PATIENCE).expect("it listens");
     let (mut slow, mut other) = (connect(), connect());
-    let mut ask = |ask: &Ask| {
-        let answered = other.ask(RequestId::default(), &Client::None, ask, PATIENCE);
+    let mut ask = |ask: &ClientRequest| {
+        let answered = other.ask(RequestId::default(), &RetryIdentity::None, ask, PATIENCE);
         answered.expect("it answers").message
     };
     for number in 0..LOCKS {
@@ -35,14 +35,14 @@ fn a_thousand_lists_wait_for_their_client_and_are_all_answered() {
             value: Some(vec![b'v'; 4096].into()),
             ..Write::on(Key::from_path(&number.to_string()).expect("it is a name"))
         });
-        ask(&Ask::Write { write, proof: None });
+        ask(&ClientRequest::Write { write, proof: None });
     }
-    let list = Ask::Read(Query::List(Listing {
+    let list = ClientRequest::Read(Query::List(Listing {
         limit: LOCKS,
         ..Listing::default()
     }));
     for id in (1..=1000).map(RequestId::new) {
-        slow.say(id, &Client::None, &list).expect("it reads");
+        slow.say(id, &RetryIdentity::None, &list).expect("it reads");
     }
     (0..400).for_each(|_| assert_is_page(&ask(&list)));
     for _ in 0..1000 {

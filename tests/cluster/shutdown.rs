@@ -3,9 +3,9 @@
 use rustix::process::Signal;
 use std::time::{Duration, Instant};
 use tenure_core::base::ids::RequestId;
-use tenure_core::node::input::Ask;
+use tenure_core::node::input::ClientRequest;
 use tenure_core::protocol::answer::Answer;
-use tenure_core::protocol::command::{Client, Life, Mode};
+use tenure_core::protocol::command::{Lifetime, Mode, RetryIdentity};
 use tenure_core::wire::client::ServerMessage;
 use tenure_tests::members::{Members, PATIENCE};
 use tenure_tests::native::{Native, acquire};
@@ -21,12 +21,18 @@ fn a_server_that_is_asked_to_stop_answers_first() {
     // The leader is stopped, so forwarded requests wait.
     members.signal(leader, Signal::STOP);
     let (id, then) = (RequestId::new(7), RequestId::new(8));
-    let claim = acquire("stop", Mode::Exclusive, Life::Static, Duration::ZERO, "");
+    let claim = acquire(
+        "stop",
+        Mode::Exclusive,
+        Lifetime::Static,
+        Duration::ZERO,
+        "",
+    );
     native
-        .say(id, &Client::Key(id), &claim)
+        .say(id, &RetryIdentity::Key(id), &claim)
         .expect("it is connected");
     native
-        .say(then, &Client::None, &Ask::Servers)
+        .say(then, &RetryIdentity::None, &ClientRequest::Servers)
         .expect("it is connected");
     let until = Instant::now() + PATIENCE;
     let message = native.hear(until).expect("it answers");

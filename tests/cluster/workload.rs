@@ -2,10 +2,10 @@
 //! retry requests, write too late, and record what they see.
 
 use crate::clients::{
-    Again, Claim, Ended, Grant, HttpSeat, NativeSeat, Released, Servers, Wanted, is_passing,
-    trusted,
+    AcquireOutcome, Claim, Grant, HttpClient, NativeClient, Released, RepeatableClaim,
+    RepeatableRequest, Servers, is_passing, trusted,
 };
-use crate::http_oracle::{Fate, Told};
+use crate::http_oracle::{HttpOracle, KnownOutcome};
 use crate::oracle::{Held, Oracle};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -13,7 +13,7 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 use tenure_core::base::ids::Seed;
 use tenure_core::base::rng::Rng;
-use tenure_core::protocol::command::{Life, Mode};
+use tenure_core::protocol::command::{Lifetime, Mode};
 use tenure_core::wire::codes;
 use tenure_tests::members::Members;
 
@@ -31,23 +31,23 @@ pub(crate) struct Load {
     pub(crate) servers: Servers,
     pub(crate) oracle: Oracle,
     /// What the HTTP clients were told.
-    pub(crate) told: Arc<Told>,
+    pub(crate) told: Arc<HttpOracle>,
     pub(crate) stop: AtomicBool,
     pub(crate) seed: u64,
     pub(crate) begin: Instant,
 }
 
 #[derive(Debug)]
-enum Seat {
-    Native(Box<NativeSeat>),
-    Http(HttpSeat),
+enum ProtocolClient {
+    Native(Box<NativeClient>),
+    Http(HttpClient),
 }
 
 /// A request that was answered, in the form in which its client can repeat it.
 #[derive(Debug)]
 enum Retry {
-    Native(Box<Again>),
-    Http(Wanted),
+    Native(Box<RepeatableClaim>),
+    Http(RepeatableRequest),
 }
 
 /// Starts `clients` clients.
@@ -104,14 +104,18 @@ pub(crate) fn run(load: &Arc<Load>, number: u64) {
         rng: Rng::new(Seed::new(seed)),
         seat: if number.is_multiple_of(2) || load.servers.native.is_empty() {
             let told = Arc::clone(&load.told);
-            Seat::Http(HttpSeat::new(&load.servers, seed, name.clone(), told))
+            ProtocolClient::Http(HttpClient::new(&load.servers, seed, name.clone(), told))
         } else {
-            Seat::Native(Box::new(NativeSeat::new(&load.servers, seed, name.clone())))
+            ProtocolClient::Native(Box::new(NativeClient::new(
+                &load.servers,
+                seed,
+                name.clone(),
+            )))
         },
         name,
     };
     // Half of the native clients have a session.
-    if let Seat::Native(seat) = &mut client.seat
+    if let ProtocolClient::Native(seat) = &mut client.seat
         && number % 4 == 1
         && let Err(why) = seat.open_session(&client.name)
     {
@@ -126,7 +130,7 @@ pub(crate) fn run(load: &Arc<Load>, number: u64) {
 struct Client {
     load: Arc<Load>,
     rng: Rng,
-    seat: Seat,
+    seat: ProtocolClient,
     name: String,
 }
 
@@ -141,8 +145,8 @@ impl Client {
 
     fn has_session(&self) -> bool {
         match &self.seat {
-            Seat::Native(seat) => seat.session().is_some(),
-            Seat::Http(_) => false,
+            ProtocolClient::Native(seat) => seat.session().is_some(),
+            ProtocolClient::Http(_) => false,
         }
     }
 
@@ -158,7 +162,7 @@ impl Client {
                 Mode::Exclusive
             },
             life: match (self.has_session(), goes_away) {
-                (true, _) => Life::Session,
+                (true, _) => Lifetime::Session,
                 (false, true) => lease(SHORT_LEASE),
                 (false, false) => lease(LEASE),
             },
@@ -170,28 +174,28 @@ impl Client {
         };
         let ticket_first = self.one_in(2) && !claim.wait.is_zero();
         let (ended, retry) = match &mut self.seat {
-            Seat::Native(seat) => {
+            ProtocolClient::Native(seat) => {
                 let (ended, again) = seat.acquire(&claim);
                 (ended, Retry::Native(Box::new(again)))
             }
-            Seat::Http(seat) => {
+            ProtocolClient::Http(seat) => {
                 let (ended, again) = seat.acquire(&claim, ticket_first);
                 (ended, Retry::Http(again))
             }
         };
         match ended {
-            Ended::Granted(grant) => self.hold(&claim, &grant, &retry, goes_away),
-            Ended::Refused(code) => self.refused(&claim, code),
-            Ended::NoAnswer(why) => self.oracle().wrong(why),
+            AcquireOutcome::Granted(grant) => self.hold(&claim, &grant, &retry, goes_away),
+            AcquireOutcome::Refused(code) => self.refused(&claim, code),
+            AcquireOutcome::NoAnswer(why) => self.oracle().wrong(why),
         }
         if self.one_in(4)
-            && let Seat::Http(seat) = &mut self.seat
+            && let ProtocolClient::Http(seat) = &mut self.seat
             && let Err(why) = seat.look(&claim.key)
         {
             self.oracle().wrong(why);
         }
         if self.one_in(8)
-            && let Seat::Native(seat) = &mut self.seat
+            && let ProtocolClient::Native(seat) = &mut self.seat
             && let Err(why) = seat.keep_alive()
         {
             self.oracle().wrong(why);
@@ -200,12 +204,12 @@ impl Client {
 
     fn refused(&self, claim: &Claim, code: u16) {
         // A short lease may have ended before the request was repeated.
-        let ended = matches!(claim.life, Life::Lease { ttl_ms } if u128::from(ttl_ms) < 1000)
+        let ended = matches!(claim.life, Lifetime::Lease { ttl_ms } if u128::from(ttl_ms) < 1000)
             && code == codes::OVER.number;
         let expected = [codes::HELD, codes::WAIT_TIMEOUT, codes::CANCELLED];
         if ended || expected.iter().any(|known| known.number == code) {
             self.oracle().count("refused");
-        } else if matches!(self.seat, Seat::Http(_)) && is_passing(code) {
+        } else if matches!(self.seat, ProtocolClient::Http(_)) && is_passing(code) {
             self.oracle().count("given up");
         } else {
             self.oracle()
@@ -216,8 +220,8 @@ impl Client {
     fn hold(&mut self, claim: &Claim, grant: &Grant, retry: &Retry, goes_away: bool) {
         let from = Instant::now();
         let mut until = match claim.life {
-            Life::Lease { ttl_ms } => grant.sent + trusted(Duration::from_millis(ttl_ms)),
-            Life::Session | Life::Static | Life::Fixed { .. } => self.session_until(),
+            Lifetime::Lease { ttl_ms } => grant.sent + trusted(Duration::from_millis(ttl_ms)),
+            Lifetime::Session | Lifetime::Static | Lifetime::Fixed { .. } => self.session_until(),
         };
         if goes_away && let Ok(Some(renewed)) = self.renew(grant) {
             until = renewed + trusted(SHORT_LEASE);
@@ -258,15 +262,15 @@ impl Client {
     fn give_back(&mut self, grant: &Grant, is_believed: bool) {
         let (once, twice) = (self.one_in(8), self.one_in(8));
         let before = match &mut self.seat {
-            Seat::Http(seat) if once => seat.release_once(grant),
-            Seat::Http(_) | Seat::Native(_) => Fate::NotDone,
+            ProtocolClient::Http(seat) if once => seat.release_once(grant),
+            ProtocolClient::Http(_) | ProtocolClient::Native(_) => KnownOutcome::NotDone,
         };
         match self.release(grant, twice) {
             Ok(Released { already, .. }) => {
                 let is_true = match before {
-                    Fate::NotDone => !already,
-                    Fate::Done => already,
-                    Fate::Unknown => true,
+                    KnownOutcome::NotDone => !already,
+                    KnownOutcome::Done => already,
+                    KnownOutcome::Unknown => true,
                 };
                 if is_believed && !is_true {
                     let (name, was) = (&self.name, if already { "lost" } else { "still there" });
@@ -282,14 +286,14 @@ impl Client {
 
     fn renew(&mut self, grant: &Grant) -> Result<Option<Instant>, String> {
         match &mut self.seat {
-            Seat::Native(seat) => seat.renew(grant),
-            Seat::Http(seat) => seat.renew(grant),
+            ProtocolClient::Native(seat) => seat.renew(grant),
+            ProtocolClient::Http(seat) => seat.renew(grant),
         }
     }
 
     /// Checks that the answer to a renewal matches the state of the lock.
     fn doubt_a_renewal(&mut self, grant: &Grant, until: Instant) {
-        if let Seat::Http(seat) = &mut self.seat
+        if let ProtocolClient::Http(seat) = &mut self.seat
             && let Err(why) = seat.renew_once(grant, LEASE)
             && Instant::now() < until
         {
@@ -299,23 +303,25 @@ impl Client {
 
     /// Repeats the request of a released grant. The answer must report that grant, and no new one.
     fn ask_after_the_end(&mut self, claim: &Claim, grant: &Grant, retry: &Retry) {
-        let (Seat::Http(seat), Retry::Http(wanted)) = (&mut self.seat, retry) else {
+        let (ProtocolClient::Http(seat), Retry::Http(wanted)) = (&mut self.seat, retry) else {
             return;
         };
         match seat.again(claim, wanted) {
-            Some(Ended::Granted(second)) => self.oracle().wrong(format!(
+            Some(AcquireOutcome::Granted(second)) => self.oracle().wrong(format!(
                 "{}: {grant:?} was given back, and retried: {second:?}",
                 self.name
             )),
-            Some(Ended::Refused(_) | Ended::NoAnswer(_)) => self.oracle().count("over"),
+            Some(AcquireOutcome::Refused(_) | AcquireOutcome::NoAnswer(_)) => {
+                self.oracle().count("over")
+            }
             None => {}
         }
     }
 
     fn session_until(&self) -> Instant {
         match &self.seat {
-            Seat::Native(seat) => seat.session_until().expect("it has a session"),
-            Seat::Http(_) => unreachable!("HTTP clients have no sessions yet"),
+            ProtocolClient::Native(seat) => seat.session_until().expect("it has a session"),
+            ProtocolClient::Http(_) => unreachable!("HTTP clients have no sessions yet"),
         }
     }
 
@@ -350,26 +356,27 @@ impl Client {
 
     fn release(&mut self, grant: &Grant, twice: bool) -> Result<Released, String> {
         match &mut self.seat {
-            Seat::Native(seat) => seat.release(grant, twice),
-            Seat::Http(seat) => seat.release(grant, twice),
+            ProtocolClient::Native(seat) => seat.release(grant, twice),
+            ProtocolClient::Http(seat) => seat.release(grant, twice),
         }
     }
 
     /// Repeats a request. The answer must equal the first, and be marked as a retry.
     fn ask_again(&mut self, claim: &Claim, grant: &Grant, retry: &Retry, until: Instant) {
         let ended = match (&mut self.seat, retry) {
-            (Seat::Native(seat), Retry::Native(again)) => seat.again(claim, again),
-            (Seat::Http(seat), Retry::Http(again)) => seat.again(claim, again),
-            (Seat::Native(_), Retry::Http(_)) | (Seat::Http(_), Retry::Native(_)) => {
+            (ProtocolClient::Native(seat), Retry::Native(again)) => seat.again(claim, again),
+            (ProtocolClient::Http(seat), Retry::Http(again)) => seat.again(claim, again),
+            (ProtocolClient::Native(_), Retry::Http(_))
+            | (ProtocolClient::Http(_), Retry::Native(_)) => {
                 unreachable!("a client retries its own requests")
             }
         };
         let is_same = match &ended {
             None => return,
-            Some(Ended::Granted(second)) => {
+            Some(AcquireOutcome::Granted(second)) => {
                 second.fence == grant.fence && second.token == grant.token && second.is_replayed
             }
-            Some(Ended::Refused(_) | Ended::NoAnswer(_)) => false,
+            Some(AcquireOutcome::Refused(_) | AcquireOutcome::NoAnswer(_)) => false,
         };
         if is_same {
             self.oracle().count("retried");
@@ -400,8 +407,8 @@ impl Client {
     }
 }
 
-fn lease(ttl: Duration) -> Life {
-    Life::Lease {
+fn lease(ttl: Duration) -> Lifetime {
+    Lifetime::Lease {
         ttl_ms: u64::try_from(ttl.as_millis()).expect("it is short"),
     }
 }

@@ -3,7 +3,7 @@
 use std::process::{Command, ExitStatus};
 use std::time::Duration;
 use tenure_core::base::ids::RequestId;
-use tenure_core::protocol::command::{Client, Life, Mode};
+use tenure_core::protocol::command::{Lifetime, Mode, RetryIdentity};
 use tenure_core::wire::client::ServerMessage;
 use tenure_core::wire::codes::Code;
 use tenure_tests::members::{Members, PATIENCE, State};
@@ -22,10 +22,10 @@ impl Service {
         members.start_all();
         let leader = members.leader(PATIENCE);
         let service = Self { members, leader };
-        let life = Life::Static;
+        let life = Lifetime::Static;
         let ask = acquire("before", Mode::Exclusive, life, Duration::ZERO, "before");
         let mut native = service.native();
-        let granted = native.ask(RequestId::new(7), &Client::None, &ask, PATIENCE);
+        let granted = native.ask(RequestId::new(7), &RetryIdentity::None, &ask, PATIENCE);
         let message = granted.expect("the server answers").message;
         assert!(
             matches!(message, ServerMessage::Decided { .. }),

@@ -3,9 +3,9 @@
 use crate::common::refused;
 use std::time::{Duration, Instant};
 use tenure_core::base::ids::RequestId;
-use tenure_core::node::input::{Ask, Proof, Token};
+use tenure_core::node::input::{ClientRequest, Proof, Token};
 use tenure_core::protocol::answer::{Answer, Grant};
-use tenure_core::protocol::command::{Client, Life, Mode};
+use tenure_core::protocol::command::{Lifetime, Mode, RetryIdentity};
 use tenure_core::protocol::key::Key;
 use tenure_core::wire::client::ServerMessage;
 use tenure_core::wire::codes;
@@ -34,12 +34,12 @@ impl Caller {
     }
 
     /// Claims one more lock. Its long name fills the disk faster.
-    fn take(&mut self, life: Life) -> ServerMessage {
+    fn take(&mut self, life: Lifetime) -> ServerMessage {
         self.asked += 1;
         let name = format!("{:01000}", self.asked);
         let ask = acquire(&name, Mode::Exclusive, life, Duration::ZERO, "");
         let id = RequestId::new(u128::from(self.asked));
-        let answered = self.native.ask(id, &Client::None, &ask, PATIENCE);
+        let answered = self.native.ask(id, &RetryIdentity::None, &ask, PATIENCE);
         let message = answered.expect("the server answers").message;
         if let ServerMessage::Decided {
             answer: Answer::Granted(grant),
@@ -56,7 +56,7 @@ impl Caller {
     fn take_until_refused(&mut self) -> ServerMessage {
         loop {
             let before = self.granted.len();
-            let message = self.take(Life::Static);
+            let message = self.take(Lifetime::Static);
             if self.granted.len() == before {
                 return message;
             }
@@ -69,7 +69,7 @@ impl Caller {
         let until = Instant::now() + PATIENCE;
         let before = self.granted.len();
         while self.granted.len() == before {
-            let message = self.take(Life::Static);
+            let message = self.take(Lifetime::Static);
             let granted = self.granted.len() > before;
             assert!(
                 granted || Instant::now() < until,
@@ -93,7 +93,7 @@ fn a_low_disk_refuses_new_work_and_loses_none() {
         // The server answers, and its state is unchanged.
         let full = members.state(1, PATIENCE);
         assert!(full.is_some(), "it answers no more: {}", members.output());
-        refused(&caller.take(Life::Static), codes::DISK_FULL);
+        refused(&caller.take(Lifetime::Static), codes::DISK_FULL);
         assert_eq!(members.state(1, PATIENCE), full, "the state changed");
 
         // Work that has begun can be finished, since a segment is left for it.
@@ -126,17 +126,19 @@ fn a_full_server_waits_for_room() {
         let disk = SmallDisk::mount(&members.data(1), SMALL);
         members.start_all();
         let mut caller = Caller::of(&members, 1);
-        caller.take(Life::Lease { ttl_ms: 3_600_000 });
+        caller.take(Lifetime::Lease { ttl_ms: 3_600_000 });
         let (leased, its) = caller.granted.pop().expect("it was granted");
         refused(&caller.take_until_refused(), codes::DISK_FULL);
-        let renew = Ask::Renew {
+        let renew = ClientRequest::Renew {
             proof: proof(&leased, its),
             ttl_ms: None,
         };
         let patience = Duration::from_millis(700);
         for id in 100_000.. {
             let id = RequestId::new(id);
-            let answered = caller.native.ask(id, &Client::None, &renew, patience);
+            let answered = caller
+                .native
+                .ask(id, &RetryIdentity::None, &renew, patience);
             match answered.map(|answered| answered.message) {
                 // A request that waits for room gets no answer.
                 Err(_) => break,
@@ -149,7 +151,7 @@ fn a_full_server_waits_for_room() {
         }
         is_full(&mut members, 1);
         let mut other = Caller::of(&members, 1);
-        refused(&other.take(Life::Static), codes::DISK_FULL);
+        refused(&other.take(Lifetime::Static), codes::DISK_FULL);
         let (grant, token) = caller.granted.pop().expect("locks were granted");
         let message = release(&mut other.native, 7, &grant, token);
         refused(&message, codes::DISK_FULL);
@@ -167,7 +169,7 @@ fn a_full_server_waits_for_room() {
         is_released(&release(&mut other.native, 8, &grant, token));
         let message = other
             .native
-            .ask(RequestId::new(9), &Client::None, &renew, PATIENCE);
+            .ask(RequestId::new(9), &RetryIdentity::None, &renew, PATIENCE);
         let message = message.expect("the server answers").message;
         let is_renewed = |answer: &Answer| matches!(answer, Answer::Renewed { .. });
         assert!(
@@ -190,7 +192,7 @@ fn two_servers_go_on_without_a_full_one_that_catches_up_later() {
         // A leader with little room transfers its leadership. Requests that it refuses until then
         // are repeated.
         while !members.process(1).output().contains(FULL) {
-            caller.take(Life::Static);
+            caller.take(Lifetime::Static);
             assert!(caller.granted.len() < 20_000, "it is never full");
         }
         for _ in 0..50 {
@@ -198,7 +200,7 @@ fn two_servers_go_on_without_a_full_one_that_catches_up_later() {
         }
         let leader = members.leader_but(1, PATIENCE);
         refused(
-            &Caller::of(&members, 1).take(Life::Static),
+            &Caller::of(&members, 1).take(Lifetime::Static),
             codes::DISK_FULL,
         );
         let state =
@@ -243,9 +245,9 @@ fn proof(grant: &Grant, token: Token) -> Proof {
 }
 
 fn release(native: &mut Native, id: u128, grant: &Grant, token: Token) -> ServerMessage {
-    let release = Ask::release(proof(grant, token));
+    let release = ClientRequest::release(proof(grant, token));
     let id = RequestId::new((1 << 64) + id);
-    let answered = native.ask(id, &Client::None, &release, PATIENCE);
+    let answered = native.ask(id, &RetryIdentity::None, &release, PATIENCE);
     answered.expect("the server answers").message
 }
 

@@ -139,12 +139,12 @@ fn half_a_request_does_nothing() {
         let ask = tenure_tests::native::acquire(
             "half",
             tenure_core::protocol::command::Mode::Exclusive,
-            tenure_core::protocol::command::Life::Static,
+            tenure_core::protocol::command::Lifetime::Static,
             std::time::Duration::ZERO,
             "",
         );
         let mut whole = bytes::BytesMut::new();
-        let client = tenure_core::protocol::command::Client::None;
+        let client = tenure_core::protocol::command::RetryIdentity::None;
         tenure_core::wire::client::ClientConnection::default().ask(id, &client, &ask, &mut whole);
         native.send(&whole[..whole.len() - 1]).expect("it reads");
         native.finish().expect("the connection stands");

@@ -53,13 +53,13 @@ fn is_wider(bound: &str, wide: Option<&Value>, narrow: Option<&Value>) -> bool {
 
 /// The direction of a value. A client may continue to send what it sent, and gets what it got.
 #[derive(Clone, Copy, Eq, PartialEq)]
-enum Way {
+enum Direction {
     Asked,
     Answered,
 }
 
 /// Two documents, and what the second one lacks.
-struct Compared<'a> {
+struct Comparison<'a> {
     old: &'a Value,
     new: &'a Value,
     /// The pairs of schema names that were compared, or are being compared.
@@ -122,7 +122,7 @@ fn document(release: Release) -> Value {
 }
 
 fn compare(old: &Value, new: &Value) -> Vec<String> {
-    let mut compared = Compared {
+    let mut compared = Comparison {
         old,
         new,
         known: BTreeSet::new(),
@@ -140,7 +140,7 @@ fn compare(old: &Value, new: &Value) -> Vec<String> {
     compared.broken
 }
 
-impl Compared<'_> {
+impl Comparison<'_> {
     fn require(&mut self, holds: bool, place: &str, what: &str) {
         if !holds {
             self.broken.push(format!("{place}: {what}"));
@@ -155,7 +155,7 @@ impl Compared<'_> {
                 .iter()
                 .find(|new| id(new) == id(old))
             {
-                Some(new) => self.schema(&place, &old["schema"], &new["schema"], Way::Asked),
+                Some(new) => self.schema(&place, &old["schema"], &new["schema"], Direction::Asked),
                 None => self.require(false, &place, "is gone"),
             }
         }
@@ -170,17 +170,17 @@ impl Compared<'_> {
         let (asked, asks) = (&old["requestBody"], &new["requestBody"]);
         let holds = asks["required"] != true || asked["required"] == true;
         self.require(holds, place, "a body must be there");
-        self.content(place, asked, asks, Way::Asked);
+        self.content(place, asked, asks, Direction::Asked);
         for (status, old) in members(&old["responses"]) {
             let place = format!("{place} {status}");
             match new["responses"].get(status) {
-                Some(new) => self.content(&place, old, new, Way::Answered),
+                Some(new) => self.content(&place, old, new, Direction::Answered),
                 None => self.require(false, &place, "is gone"),
             }
         }
     }
 
-    fn content(&mut self, place: &str, old: &Value, new: &Value, way: Way) {
+    fn content(&mut self, place: &str, old: &Value, new: &Value, way: Direction) {
         for (form, old) in members(&old["content"]) {
             let place = format!("{place} {form}");
             match new["content"].get(form) {
@@ -190,9 +190,9 @@ impl Compared<'_> {
         }
     }
 
-    fn schema(&mut self, place: &str, old: &Value, new: &Value, way: Way) {
+    fn schema(&mut self, place: &str, old: &Value, new: &Value, way: Direction) {
         let name = |schema: &Value| schema["$ref"].as_str().unwrap_or_default().to_owned();
-        let names = (name(old), name(new), way == Way::Asked);
+        let names = (name(old), name(new), way == Direction::Asked);
         let (old, new) = (resolved(self.old, old), resolved(self.new, new));
         if !names.0.is_empty() && !self.known.insert(names) {
             return;
@@ -200,8 +200,8 @@ impl Compared<'_> {
         // A request must accept at least the values that it accepted, and an answer may contain at
         // most those that it contained.
         let (wide, narrow) = match way {
-            Way::Asked => (new, old),
-            Way::Answered => (old, new),
+            Direction::Asked => (new, old),
+            Direction::Answered => (old, new),
         };
         for bound in BOUNDS {
             let holds = is_wider(bound, wide.get(bound), narrow.get(bound));
@@ -234,11 +234,11 @@ impl Compared<'_> {
     }
 
     /// Checks that each alternative of the old schema is also in the new one.
-    fn choices(&mut self, place: &str, old: &Value, new: &Value, way: Way) {
+    fn choices(&mut self, place: &str, old: &Value, new: &Value, way: Direction) {
         for word in ["anyOf", "oneOf"] {
             for (index, old) in list(&old[word]).iter().enumerate() {
                 let is_like = |new: &&Value| {
-                    let mut compared = Compared {
+                    let mut compared = Comparison {
                         old: self.old,
                         new: self.new,
                         known: self.known.clone(),

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use std::time::Duration;
-use tenure_client::{Client, Fence, News, Options};
+use tenure_client::{Client, Fence, GrantEvent, Options};
 use tenure_core::base::level::Level;
 use tenure_rt::block_on;
 use tenure_tests::http::Http;
@@ -33,7 +33,7 @@ fn upgrade_from(released: &Path) {
     let leader = members.leader(PATIENCE);
     let mut old_client = holds(&members, released);
     let held = fence(&members, "held");
-    let turns = Turns::begin(&members);
+    let turns = CyclingClient::begin(&members);
     try_all(&mut members, released);
     // The leader is upgraded last, so that it first decides for followers of the new version.
     let others = (1..=SERVERS).filter(|member| *member != leader);
@@ -145,12 +145,12 @@ pub(crate) fn fence(members: &Members, lock: &str) -> u64 {
 }
 
 /// A client of this version that holds one lock, and takes another one again and again.
-struct Turns {
+struct CyclingClient {
     ends: Arc<AtomicBool>,
     thread: JoinHandle<u64>,
 }
 
-impl Turns {
+impl CyclingClient {
     fn begin(members: &Members) -> Self {
         let servers: Vec<String> = (1..=SERVERS)
             .map(|member| members.client(member).to_string())
@@ -173,7 +173,11 @@ impl Turns {
                 assert!(!guard.release().await.expect("it is held"));
                 turns += 1;
             }
-            assert!(!matches!(kept.news(), News::Lost(_)), "{:?}", kept.news());
+            assert!(
+                !matches!(kept.news(), GrantEvent::Lost(_)),
+                "{:?}",
+                kept.news()
+            );
             turns
         };
         let thread = std::thread::spawn(|| block_on(work).expect("the runtime starts"));

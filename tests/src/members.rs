@@ -14,8 +14,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::time::{Duration, Instant};
 use tenure_core::base::ids::{NodeId, RequestId, Slot};
-use tenure_core::node::input::Ask;
-use tenure_core::protocol::command::Client;
+use tenure_core::node::input::ClientRequest;
+use tenure_core::protocol::command::RetryIdentity;
 use tenure_core::wire::client::ServerMessage;
 
 /// How long a server may take to answer. This is much longer than needed, since the machines that
@@ -373,7 +373,7 @@ impl Members {
     pub fn state(&self, member: usize, patience: Duration) -> Option<State> {
         let mut native = Native::connect(self.client(member), patience).ok()?;
         let id = RequestId::new(1);
-        let answered = native.ask(id, &Client::None, &Ask::Servers, patience);
+        let answered = native.ask(id, &RetryIdentity::None, &ClientRequest::Servers, patience);
         let Ok(ServerMessage::Servers {
             servers,
             applied,

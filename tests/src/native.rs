@@ -5,12 +5,12 @@ use std::io::{self, ErrorKind, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 use tenure_core::base::ids::{ClusterId, NodeId, RequestId};
-use tenure_core::node::input::Ask;
+use tenure_core::node::input::ClientRequest;
 use tenure_core::protocol::answer::Answer;
-use tenure_core::protocol::command::{Acquire, Client, Life, Mode};
+use tenure_core::protocol::command::{Acquire, Lifetime, Mode, RetryIdentity};
 use tenure_core::protocol::key::Key;
-use tenure_core::protocol::lock_set::Parts;
-use tenure_core::wire::client::{ClientConnection, Heard, ServerMessage};
+use tenure_core::protocol::lock_set::LockSet;
+use tenure_core::wire::client::{ClientConnection, Response, ServerMessage};
 
 /// A connection.
 #[derive(Debug)]
@@ -24,7 +24,7 @@ pub struct Native {
 
 /// An answer, and the intermediate answer before it.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Answered {
+pub struct Answers {
     /// The intermediate answer, if the claim had to wait.
     pub queued: Option<ServerMessage>,
     /// The final answer.
@@ -84,10 +84,10 @@ impl Native {
     pub fn ask(
         &mut self,
         id: RequestId,
-        client: &Client,
-        ask: &Ask,
+        client: &RetryIdentity,
+        ask: &ClientRequest,
         patience: Duration,
-    ) -> io::Result<Answered> {
+    ) -> io::Result<Answers> {
         let until = Instant::now() + patience;
         self.say(id, client, ask)?;
         let mut queued = None;
@@ -101,7 +101,7 @@ impl Native {
                     answer: Answer::Queued { .. } | Answer::Offered { .. },
                     ..
                 } => queued = Some(heard.message),
-                message => return Ok(Answered { queued, message }),
+                message => return Ok(Answers { queued, message }),
             }
         }
     }
@@ -111,7 +111,12 @@ impl Native {
     /// # Errors
     ///
     /// The connection is broken.
-    pub fn say(&mut self, id: RequestId, client: &Client, ask: &Ask) -> io::Result<()> {
+    pub fn say(
+        &mut self,
+        id: RequestId,
+        client: &RetryIdentity,
+        ask: &ClientRequest,
+    ) -> io::Result<()> {
         self.send_all([(id, client, ask)])
     }
 
@@ -122,7 +127,7 @@ impl Native {
     /// The connection is broken.
     pub fn send_all<'a>(
         &mut self,
-        requests: impl IntoIterator<Item = (RequestId, &'a Client, &'a Ask)>,
+        requests: impl IntoIterator<Item = (RequestId, &'a RetryIdentity, &'a ClientRequest)>,
     ) -> io::Result<()> {
         let mut out = BytesMut::new();
         for (id, client, ask) in requests {
@@ -182,7 +187,7 @@ impl Native {
     /// # Errors
     ///
     /// No message came in time, the connection ended, or the message is invalid.
-    pub fn hear(&mut self, until: Instant) -> io::Result<Heard> {
+    pub fn hear(&mut self, until: Instant) -> io::Result<Response> {
         loop {
             let read = self.caller.read(&mut self.inbox);
             if let Some(heard) = read.map_err(io::Error::other)? {
@@ -210,12 +215,18 @@ impl Native {
 /// # Panics
 ///
 /// The path is invalid.
-pub fn acquire(path: &str, mode: Mode, life: Life, wait: Duration, holder: &str) -> Ask {
-    Ask::Acquire(Acquire {
+pub fn acquire(
+    path: &str,
+    mode: Mode,
+    life: Lifetime,
+    wait: Duration,
+    holder: &str,
+) -> ClientRequest {
+    ClientRequest::Acquire(Acquire {
         wait_ms: u64::try_from(wait.as_millis()).expect("it is short"),
         holder: Bytes::copy_from_slice(holder.as_bytes()),
         ..Acquire::of(
-            Parts::one(Key::from_path(path).expect("it is a path"), mode),
+            LockSet::one(Key::from_path(path).expect("it is a path"), mode),
             life,
         )
     })

@@ -11,12 +11,12 @@ use std::time::{Duration, Instant};
 #[derive(Debug)]
 pub struct Process {
     child: Child,
-    said: Arc<Said>,
+    said: Arc<CapturedOutput>,
     is_over: Option<ExitStatus>,
 }
 
 #[derive(Debug, Default)]
-struct Said {
+struct CapturedOutput {
     lines: Mutex<Lines>,
     news: Condvar,
 }
@@ -40,7 +40,7 @@ impl Process {
             .stderr(Stdio::piped());
         let child = command.spawn();
         let mut child = child.unwrap_or_else(|error| panic!("{command:?}: {error}"));
-        let said = Arc::<Said>::default();
+        let said = Arc::<CapturedOutput>::default();
         said.listen(child.stdout.take().expect("it is piped"));
         said.listen(child.stderr.take().expect("it is piped"));
         Self {
@@ -158,7 +158,7 @@ impl Drop for Process {
     }
 }
 
-impl Said {
+impl CapturedOutput {
     fn listen(self: &Arc<Self>, from: impl Read + Send + 'static) {
         let said = Arc::clone(self);
         said.lock().open += 1;

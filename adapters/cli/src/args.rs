@@ -1,6 +1,6 @@
 //! The options of the commands of `tenure`.
 
-use crate::output::print::Output;
+use crate::output::print::OutputFormat;
 use clap::{Args, Subcommand};
 use parsers::{grace, wait, zone};
 use std::ffi::{OsStr, OsString};
@@ -9,7 +9,7 @@ use std::time::Duration;
 use tenure_client::{Key, Order, Selector, Tags};
 use tenure_core::base::limits::TTL_MS_MAX;
 
-pub(crate) use claim::{ADVANCED, ClaimArgs, GrantProofArgs, Share};
+pub(crate) use claim::{ADVANCED, ClaimArgs, GrantProofArgs, ModeArgs};
 #[cfg(test)]
 pub(crate) use error_hints::tips;
 pub(crate) use error_hints::{hinted, warn_of_verb_as_name};
@@ -17,7 +17,7 @@ pub(crate) use list_parsers::{group, pairs, selector, short_name, sort_order, ta
 pub(crate) use parsers::{
     duration, endpoint, http, name, number, part, path, prefix, session, token, ttl,
 };
-pub(crate) use serve::Serve;
+pub(crate) use serve::ServeArgs;
 pub(crate) use work::WorkArgs;
 
 mod claim;
@@ -34,7 +34,7 @@ pub(crate) const DEFAULT_ENDPOINTS: &str = "127.0.0.1:7601,127.0.0.1:7611,127.0.
 
 /// The options for reaching the service.
 #[derive(Clone, Debug, Args)]
-pub(crate) struct Service {
+pub(crate) struct ServiceArgs {
     /// Addresses of the servers for native clients; one that answers is enough. Default: those saved by `tenure login`, else those of
     /// `tenure serve --dev`.
     #[arg(
@@ -77,7 +77,7 @@ pub(crate) fn root(flag: Option<PathBuf>) -> Option<PathBuf> {
     flag.or(path.map(PathBuf::from))
 }
 
-impl Service {
+impl ServiceArgs {
     /// How long to look for a server that answers.
     pub(crate) fn patience(&self) -> Duration {
         self.patience.unwrap_or(Duration::from_secs(10))
@@ -131,7 +131,7 @@ pub(crate) struct RunArgs {
     #[arg(long, hide = true, requires = "attached", default_value_t = 0)]
     pub(crate) waited_ms: u64,
     #[command(flatten)]
-    pub(crate) service: Service,
+    pub(crate) service: ServiceArgs,
     /// Command and its arguments.
     #[arg(last = true, required = true, value_name = "CMD")]
     pub(crate) command: Vec<OsString>,
@@ -158,7 +158,7 @@ pub(crate) struct AcquireArgs {
 
 /// The arguments of `explain`.
 #[derive(Debug, Args)]
-pub(crate) struct Explain {
+pub(crate) struct ExplainArgs {
     #[command(flatten)]
     pub(crate) acquire: AcquireArgs,
     /// Show only whether this user has permission for the claim. You need 'read *' in all zones.
@@ -175,14 +175,14 @@ pub(crate) struct ReleaseArgs {
     #[arg(long, value_name = "TICKET", value_parser = number)]
     pub(crate) to: Option<u64>,
     #[command(flatten)]
-    pub(crate) trial: Trial,
+    pub(crate) trial: DryRunArgs,
     #[command(flatten)]
-    pub(crate) service: Service,
+    pub(crate) service: ServiceArgs,
 }
 
 /// The option to explain a command without executing it.
 #[derive(Clone, Copy, Debug, Args)]
-pub(crate) struct Trial {
+pub(crate) struct DryRunArgs {
     /// Dry run: print which holders would lose a lock, or why the request would be refused.
     #[arg(long)]
     pub(crate) explain: bool,
@@ -190,19 +190,19 @@ pub(crate) struct Trial {
 
 /// The arguments of `show`.
 #[derive(Debug, Args)]
-pub(crate) struct Show {
+pub(crate) struct ShowArgs {
     /// Name of the lock.
     #[arg(value_name = "NAME", value_parser = name)]
     pub(crate) name: Key,
     #[command(flatten)]
-    pub(crate) freshness: Freshness,
+    pub(crate) freshness: FreshnessArgs,
     #[command(flatten)]
     pub(crate) view: ViewArgs,
 }
 
 /// Whether an outdated answer is accepted.
 #[derive(Clone, Copy, Debug, Args)]
-pub(crate) struct Freshness {
+pub(crate) struct FreshnessArgs {
     /// Read from one server, even if the cluster has no majority. The answer may be outdated.
     #[arg(long)]
     pub(crate) stale: bool,
@@ -210,7 +210,7 @@ pub(crate) struct Freshness {
 
 /// Whether JSON output has every kind of claim.
 #[derive(Clone, Copy, Debug, Args)]
-pub(crate) struct Kinds {
+pub(crate) struct ReservedArgs {
     /// With --output json, include the claims for limits and items. Tables always have them.
     #[arg(long)]
     pub(crate) reserved: bool,
@@ -218,7 +218,7 @@ pub(crate) struct Kinds {
 
 /// The arguments of `ls`.
 #[derive(Debug, Args)]
-pub(crate) struct Ls {
+pub(crate) struct LsArgs {
     /// Only locks whose path begins with PREFIX.
     #[arg(value_name = "PREFIX", value_parser = prefix)]
     pub(crate) prefix: Option<String>,
@@ -235,9 +235,9 @@ pub(crate) struct Ls {
     #[arg(long, value_name = "NAMES", value_parser = sort_order(), overrides_with = "sort")]
     pub(crate) sort: Option<Order>,
     #[command(flatten)]
-    pub(crate) kinds: Kinds,
+    pub(crate) kinds: ReservedArgs,
     #[command(flatten)]
-    pub(crate) freshness: Freshness,
+    pub(crate) freshness: FreshnessArgs,
     #[command(flatten)]
     pub(crate) view: ViewArgs,
 }
@@ -248,7 +248,7 @@ pub(crate) enum ConfigCommand {
     /// Print the configuration.
     Show(ViewArgs),
     /// Change settings of the cluster: members_min, leader_location or rights.
-    Set(Edit),
+    Set(ConfigEditArgs),
     /// List the last changes and their authors, the newest first.
     History(ViewArgs),
 }
@@ -264,7 +264,7 @@ pub(crate) enum MemberCommand {
         #[arg(value_name = "ID", value_parser = number)]
         id: Option<u64>,
         #[command(flatten)]
-        service: Service,
+        service: ServiceArgs,
     },
     /// Change the addresses or the location of a server: peer, client, http, location.
     Set {
@@ -272,10 +272,10 @@ pub(crate) enum MemberCommand {
         #[arg(value_name = "ID", value_parser = number)]
         id: u64,
         #[command(flatten)]
-        edit: Edit,
+        edit: ConfigEditArgs,
     },
     /// Add a server (peer, client, http, location, role), and print its number. Then start the server.
-    Add(Edit),
+    Add(ConfigEditArgs),
     /// Replace a server that is down, and print the command for the new machine. Or name the new server: peer, client, http, location.
     #[command(mut_arg("settings", |settings| settings.required(false)))]
     Replace {
@@ -283,32 +283,32 @@ pub(crate) enum MemberCommand {
         #[arg(value_name = "ID", value_parser = number)]
         id: u64,
         #[command(flatten)]
-        edit: Edit,
+        edit: ConfigEditArgs,
     },
     /// Remove a server permanently.
-    Remove(One),
+    Remove(MemberArgs),
     /// Make a server a voter.
     Promote {
         #[command(flatten)]
-        one: One,
+        one: MemberArgs,
         /// Let it store the log and vote, but serve no clients.
         #[arg(long)]
         quorum_only: bool,
     },
     /// Make a server an observer, which serves clients but does not vote.
-    Demote(One),
+    Demote(MemberArgs),
     /// Approve a server that has joined and waits for approval.
-    Approve(One),
+    Approve(MemberArgs),
     /// Stop a server from serving clients and leading, before maintenance.
     Drain {
         #[command(flatten)]
-        one: One,
+        one: MemberArgs,
         /// Wait until another server leads.
         #[arg(long)]
         wait: bool,
     },
     /// Let a drained server serve clients and lead again.
-    Undrain(One),
+    Undrain(MemberArgs),
     /// Create an invitation for a new server, and print its secret.
     Invite {
         /// Settings other than the defaults: role=observer, ttl=10m, approve=true.
@@ -318,7 +318,7 @@ pub(crate) enum MemberCommand {
         #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..=8))]
         count: u8,
         #[command(flatten)]
-        service: Service,
+        service: ServiceArgs,
     },
     /// Withdraw an invitation.
     Uninvite {
@@ -326,13 +326,13 @@ pub(crate) enum MemberCommand {
         #[arg(value_name = "HASH")]
         hash: String,
         #[command(flatten)]
-        service: Service,
+        service: ServiceArgs,
     },
 }
 
 /// The arguments of a command about one member.
 #[derive(Debug, Args)]
-pub(crate) struct One {
+pub(crate) struct MemberArgs {
     /// Number of the server.
     #[arg(value_name = "ID", value_parser = number)]
     pub(crate) id: u64,
@@ -340,12 +340,12 @@ pub(crate) struct One {
     #[arg(long, value_name = "CHANGE", value_parser = number)]
     pub(crate) expect: Option<u64>,
     #[command(flatten)]
-    pub(crate) service: Service,
+    pub(crate) service: ServiceArgs,
 }
 
 /// The arguments of `zone`.
 #[derive(Debug, Args)]
-pub(crate) struct ZoneSet {
+pub(crate) struct ZoneArgs {
     /// Name of the zone; or `ls` alone, to list the zones.
     #[arg(value_name = "ZONE")]
     pub(crate) name: String,
@@ -361,7 +361,7 @@ pub(crate) struct ZoneSet {
 
 /// The arguments of a change to the shared configuration.
 #[derive(Debug, Args)]
-pub(crate) struct Edit {
+pub(crate) struct ConfigEditArgs {
     /// Settings to change. The others keep their values.
     #[arg(value_name = "NAME=VALUE", required = true)]
     pub(crate) settings: Vec<String>,
@@ -369,17 +369,17 @@ pub(crate) struct Edit {
     #[arg(long, value_name = "CHANGE", value_parser = number)]
     pub(crate) expect: Option<u64>,
     #[command(flatten)]
-    pub(crate) service: Service,
+    pub(crate) service: ServiceArgs,
 }
 
 /// The options for reaching the service, and the format of the output.
 #[derive(Debug, Args)]
 pub(crate) struct ViewArgs {
     #[command(flatten)]
-    pub(crate) service: Service,
+    pub(crate) service: ServiceArgs,
     /// Print a table, or one JSON value per line.
-    #[arg(short, long, value_enum, ignore_case = true, default_value_t = Output::Table)]
-    pub(crate) output: Output,
+    #[arg(short, long, value_enum, ignore_case = true, default_value_t = OutputFormat::Table)]
+    pub(crate) output: OutputFormat,
 }
 
 /// The lifetime of a lock.

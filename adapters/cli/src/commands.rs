@@ -2,8 +2,8 @@
 //! name, not by a flag.
 
 use crate::args::{
-    AcquireArgs, ConfigCommand, Explain, LockArgs, Ls, MemberCommand, ReleaseArgs, Serve, Show,
-    ViewArgs, WorkArgs, ZoneSet,
+    AcquireArgs, ConfigCommand, ExplainArgs, LockArgs, LsArgs, MemberCommand, ReleaseArgs,
+    ServeArgs, ShowArgs, ViewArgs, WorkArgs, ZoneArgs,
 };
 use crate::commands::admin::{config, doctor, member, snapshot, token_key, top, user};
 use crate::output::exit::Exit;
@@ -49,7 +49,7 @@ pub(crate) struct Cli {
 #[derive(Debug, Subcommand)]
 pub(crate) enum CliCommand {
     /// Run a server.
-    Serve(Serve),
+    Serve(ServeArgs),
     /// Run a command under a lock, and stop it if the lock is lost.
     #[command(after_help = "\
 The command gets LOCK_NAME, LOCK_FENCE (the fencing token) and LOCK_TOKEN in its environment.
@@ -77,13 +77,13 @@ Example:  T=$(tenure acquire deploy); …; tenure release deploy --token \"$T\""
     #[command(after_help = "\
 The holder may go on working. Only a system that checks fencing tokens refuses its writes.
 If the lock has a ttl, `tenure revoke` is safer.")]
-    ForceUnlock(force::Taking),
+    ForceUnlock(force::ForceArgs),
     /// End a session, with all its locks and waiting claims.
     Kill(force::KillArgs),
     /// Show the holders and the queue of a lock.
-    Show(Show),
+    Show(ShowArgs),
     /// Show whether `acquire` would succeed, wait or be refused.
-    Explain(Explain),
+    Explain(ExplainArgs),
     /// Write a value, labels or taints on a lock.
     Write(write::WriteArgs),
     /// Accept a fencing token unless a higher one was accepted before.
@@ -91,13 +91,13 @@ If the lock has a ttl, `tenure revoke` is safer.")]
     /// Check whether a client still holds a lock; exit with 1 if not.
     Verify(verify::VerifyArgs),
     /// Print the leader of an election, and each new one.
-    Observe(write::Observe),
+    Observe(write::ObserveArgs),
     /// List the locks with holders or waiting clients.
-    Ls(Ls),
+    Ls(LsArgs),
     /// Watch the servers, and the locks with the longest queues.
-    Top(top::Top),
+    Top(top::TopArgs),
     /// Check the servers or a configuration file, and suggest fixes.
-    Doctor(doctor::Doctor),
+    Doctor(doctor::DoctorArgs),
     /// Limit how many jobs run at once, such as 3 for each repository.
     #[command(subcommand)]
     Limit(limit::LimitCommand),
@@ -108,7 +108,7 @@ If the lock has a ttl, `tenure revoke` is safer.")]
     /// List work queues or their items; retry or drop items.
     Items(items::ItemsArgs),
     /// List client sessions and their locks.
-    Sessions(sessions::Sessions),
+    Sessions(sessions::SessionsArgs),
     /// List waiting clients (for work queues, see `items`).
     Queue(sessions::QueueArgs),
     /// Show past events of locks: grants, waits and releases.
@@ -122,7 +122,7 @@ If the lock has a ttl, `tenure revoke` is safer.")]
     #[command(subcommand)]
     Member(MemberCommand),
     /// Save an API key and the cluster's addresses for later commands.
-    Login(login::LogIn),
+    Login(login::LoginArgs),
     /// Delete the saved API key.
     Logout,
     /// Show your user name and your permissions.
@@ -137,18 +137,18 @@ Examples:
   tenure zone prod locks=100000 sessions=none   # create a zone, or change its quotas: locks, tickets, sessions
   tenure zone prod state=draining               # refuse new locks, until state=open
   tenure zone prod rate=500                     # allow 500 new locks and sessions a second at each server")]
-    Zone(ZoneSet),
+    Zone(ZoneArgs),
     /// Save a backup of the cluster, or check one.
     #[command(subcommand)]
     Snapshot(snapshot::SnapshotCommand),
     /// Measure lock cycles per second, on temporary servers or on yours.
-    Bench(bench::Bench),
+    Bench(bench::BenchArgs),
     /// Create or rotate the secret key that the servers share.
     TokenKey(token_key::TokenKeyArgs),
     /// Print a completion script for a shell.
-    Completion(man::Completion),
+    Completion(man::CompletionArgs),
     /// Write the manual pages.
-    Man(man::Man),
+    Man(man::ManArgs),
 }
 
 impl CliCommand {

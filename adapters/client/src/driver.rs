@@ -2,9 +2,9 @@
 
 use crate::error::Error;
 use crate::key_file::{KeyFile, cluster_of, is_replaced};
-use crate::latency::Measuring;
+use crate::latency::LatencyMonitor;
 use crate::options::{Endpoints, Options};
-use crate::unreachable::ConnectPatience;
+use crate::unreachable::UnreachableDetector;
 use bytes::BytesMut;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -18,10 +18,11 @@ use tenure_core::base::limits::IDENTIFIER_BYTES_MAX;
 use tenure_core::base::time::HostTime;
 use tenure_core::base::token::{ApiKey, SessionText};
 use tenure_core::client::{
-    CALLS_MAX, CallId, Client, Failed, HOLDS_MAX, Input, LinkId, Loss, News, Output, Want,
+    CALLS_MAX, CallId, Client, ClientCall, Failed, GrantEvent, HOLDS_MAX, Input, LinkId, Loss,
+    Output,
 };
 use tenure_core::config::ConfigVersion;
-use tenure_core::node::input::Ask;
+use tenure_core::node::input::ClientRequest;
 use tenure_core::protocol::answer::{Answer, Grant};
 use tenure_core::wire::client::ServerMessage;
 use tenure_rt::net::{Dialer, Exchange, Stream};
@@ -36,14 +37,14 @@ pub(crate) const MESSAGES_QUEUED_MAX: usize = 2 * (HOLDS_MAX + CALLS_MAX + CALLS
 /// How many commands the task takes before it sends anything.
 const BATCH_MAX: usize = 256;
 /// The state of a grant that this client does not track any more.
-const GONE: News = News::Lost(Loss::Time);
+const GONE: GrantEvent = GrantEvent::Lost(Loss::Time);
 
 /// A command from a handle of the client.
 #[derive(Debug)]
 pub(crate) enum DriverMessage {
     Call {
         call: CallId,
-        want: Box<Want>,
+        want: Box<ClientCall>,
         answer: oneshot::Sender<Result<CallResult, Failed>>,
         /// The permit of the call while it waits for the task.
         place: OwnedSemaphorePermit,
@@ -52,7 +53,7 @@ pub(crate) enum DriverMessage {
     /// A guard was dropped, or the caller of a claim went away before it got the grant.
     Release(Fence),
     /// The guard of an item was dropped: this request reports the attempt as failed.
-    Fail(Fence, Box<Ask>),
+    Fail(Fence, Box<ClientRequest>),
     /// An event reports a change of this grant, so the client checks it.
     Check(Fence),
     Forget(Fence),
@@ -73,7 +74,7 @@ pub(crate) type Handle = mpsc::Sender<Infallible>;
 pub(crate) struct CallResult {
     pub(crate) message: ServerMessage,
     /// The state of each grant in the answer, from this moment on.
-    pub(crate) news: Vec<watch::Receiver<News>>,
+    pub(crate) news: Vec<watch::Receiver<GrantEvent>>,
 }
 
 impl CallResult {
@@ -98,8 +99,8 @@ pub(crate) fn granted(message: &ServerMessage) -> &[Grant] {
     }
 }
 
-type Connecting = Pin<Box<dyn Future<Output = io::Result<Stream>> + Send>>;
-type Sleeping = Pin<Box<dyn Future<Output = ()> + Send>>;
+type ConnectFuture = Pin<Box<dyn Future<Output = io::Result<Stream>> + Send>>;
+type SleepFuture = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 /// The caller that waits for the result of a call.
 struct CallWaiter {
@@ -113,30 +114,29 @@ struct CallWaiter {
 /// The state of the connection.
 enum ConnectionState {
     None,
-    Connecting(LinkId, Connecting),
+    Connecting(LinkId, ConnectFuture),
     Up(LinkId, Box<Stream>),
 }
 
-/// The reason why a wait ended.
-enum Woken {
+enum WakeReason {
     Connected(io::Result<Stream>),
     Exchanged(io::Result<Exchange>),
     Time,
 }
 
 /// The connection and the timer.
-struct World {
+struct DriverIo {
     wire: ConnectionState,
     input: BytesMut,
     output: BytesMut,
-    timer: Sleeping,
+    timer: SleepFuture,
     timer_at: HostTime,
 }
 
-impl World {
+impl DriverIo {
     /// Waits until something happens, or until `wake`. Dropping the future loses nothing: the bytes
     /// are in the buffers, and the timer is kept.
-    async fn wait(&mut self, wake: HostTime) -> Woken {
+    async fn wait(&mut self, wake: HostTime) -> WakeReason {
         if wake < self.timer_at {
             self.timer_at = wake;
             self.timer = Box::pin(lease_clock::sleep_until_or_step(wake));
@@ -146,9 +146,11 @@ impl World {
         let bytes = async move {
             match wire {
                 ConnectionState::None => pending().await,
-                ConnectionState::Connecting(_, connecting) => Woken::Connected(connecting.await),
+                ConnectionState::Connecting(_, connecting) => {
+                    WakeReason::Connected(connecting.await)
+                }
                 ConnectionState::Up(_, stream) => {
-                    Woken::Exchanged(stream.exchange(input, output).await)
+                    WakeReason::Exchanged(stream.exchange(input, output).await)
                 }
             }
         };
@@ -158,7 +160,7 @@ impl World {
             () = &mut self.timer => {}
         }
         (self.timer, self.timer_at) = (Box::pin(pending()), HostTime::MAX);
-        Woken::Time
+        WakeReason::Time
     }
 }
 
@@ -167,15 +169,15 @@ struct Driver {
     endpoints: Endpoints,
     api_key_file: Option<KeyFile>,
     dialer: Dialer,
-    measuring: Measuring,
+    measuring: LatencyMonitor,
     inbox: mpsc::Receiver<DriverMessage>,
     handles: mpsc::Receiver<Infallible>,
     /// Whether the program waits for the client to end.
     finishes: bool,
-    refusals: ConnectPatience,
-    world: World,
+    refusals: UnreachableDetector,
+    world: DriverIo,
     answers: BTreeMap<CallId, CallWaiter>,
-    guards: BTreeMap<Fence, watch::Sender<News>>,
+    guards: BTreeMap<Fence, watch::Sender<GrantEvent>>,
     /// Counts down the numbers of the task's own calls, whose answers are ignored.
     own_calls: u64,
     outputs: Vec<Output>,
@@ -196,17 +198,17 @@ struct Driver {
 }
 
 /// What the handles see of the client's task.
-pub(crate) struct Shown {
+pub(crate) struct DriverOutputs {
     /// Closed when the task has ended.
     pub(crate) ended: watch::Receiver<()>,
     pub(crate) config: watch::Receiver<Option<ConfigVersion>>,
     pub(crate) session: watch::Receiver<Option<SessionText>>,
 }
 
-impl Debug for Shown {
+impl Debug for DriverOutputs {
     /// Shows nothing, so that a logged client does not reveal the secret of its session.
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Shown").finish_non_exhaustive()
+        f.debug_struct("DriverOutputs").finish_non_exhaustive()
     }
 }
 
@@ -217,7 +219,7 @@ pub(crate) fn start(
     resumed: Option<SessionText>,
     inbox: mpsc::Receiver<DriverMessage>,
     handles: mpsc::Receiver<Infallible>,
-) -> Result<Shown, Error> {
+) -> Result<DriverOutputs, Error> {
     let settings = options.settings;
     if settings.servers == 0 {
         return Err(Error::Options("no endpoints were given"));
@@ -243,17 +245,17 @@ pub(crate) fn start(
         is_away: resumed.is_some(),
         has_left: false,
         farewell,
-        refusals: ConnectPatience::new(options.refusals, options.endpoints.len(), now),
+        refusals: UnreachableDetector::new(options.refusals, options.endpoints.len(), now),
         endpoints: Endpoints::new(options.endpoints),
         api_key_file: options
             .api_key_file
             .map(|path| KeyFile::new(path, options.look_every)),
         dialer: options.dialer,
-        measuring: Measuring::new(options.measure_every),
+        measuring: LatencyMonitor::new(options.measure_every),
         inbox,
         handles,
         finishes: false,
-        world: World {
+        world: DriverIo {
             wire: ConnectionState::None,
             input: BytesMut::new(),
             output: BytesMut::new(),
@@ -269,7 +271,7 @@ pub(crate) fn start(
         _ended: ending,
     };
     drop(spawn(driver.run()));
-    Ok(Shown {
+    Ok(DriverOutputs {
         ended,
         config,
         session,
@@ -304,11 +306,11 @@ impl Driver {
         self.guards.is_empty() && self.answers.values().all(|waiting| waiting.watches)
     }
 
-    fn woken(&mut self, woken: Woken) {
+    fn woken(&mut self, woken: WakeReason) {
         match woken {
-            Woken::Connected(result) => self.connected(result),
-            Woken::Exchanged(result) => self.exchanged(&result),
-            Woken::Time => {
+            WakeReason::Connected(result) => self.connected(result),
+            WakeReason::Exchanged(result) => self.exchanged(&result),
+            WakeReason::Time => {
                 self.ask_after_step();
                 self.take(Input::Tick);
             }
@@ -348,14 +350,14 @@ impl Driver {
             } => {
                 drop(place);
                 let gives_back = match &*want {
-                    Want::Ask(Ask::Transfer { proof, .. }) => Some(proof.fence),
-                    Want::Ask(ask) => ask.gives_back().map(|proof| proof.fence),
+                    ClientCall::Ask(ClientRequest::Transfer { proof, .. }) => Some(proof.fence),
+                    ClientCall::Ask(ask) => ask.gives_back().map(|proof| proof.fence),
                     _ => None,
                 };
                 let waiting = CallWaiter {
                     answer,
                     gives_back,
-                    watches: matches!(*want, Want::Ask(Ask::Watch(_))),
+                    watches: matches!(*want, ClientCall::Ask(ClientRequest::Watch(_))),
                 };
                 self.answers.insert(call, waiting);
                 self.take(Input::Call { call, want: *want });
@@ -365,7 +367,7 @@ impl Driver {
                 self.take(Input::Abandon { call });
             }
             DriverMessage::Release(fence) => self.release(fence),
-            DriverMessage::Fail(fence, ask) => self.end(fence, Want::Ask(*ask)),
+            DriverMessage::Fail(fence, ask) => self.end(fence, ClientCall::Ask(*ask)),
             DriverMessage::Check(fence) => self.take(Input::Check { fence }),
             DriverMessage::Forget(fence) => {
                 self.take(Input::Forget { fence });
@@ -385,10 +387,10 @@ impl Driver {
 
     /// Releases a grant whose guards are gone.
     fn release(&mut self, fence: Fence) {
-        self.end(fence, Want::Release { fence });
+        self.end(fence, ClientCall::Release { fence });
     }
 
-    fn end(&mut self, fence: Fence, by: Want) {
+    fn end(&mut self, fence: Fence, by: ClientCall) {
         if !self.is_away && self.client.belief(fence).is_some() {
             self.own_call(by);
         }
@@ -403,7 +405,7 @@ impl Driver {
     }
 
     /// Makes a call of the task itself.
-    fn own_call(&mut self, want: Want) {
+    fn own_call(&mut self, want: ClientCall) {
         self.own_calls -= 1;
         let call = CallId(self.own_calls);
         self.take(Input::Call { call, want });
@@ -552,22 +554,22 @@ impl Driver {
     }
 
     /// Subscribes to the state of a grant. All guards of a re-entrant grant share one channel.
-    fn news_of(&mut self, fence: Fence) -> watch::Receiver<News> {
+    fn news_of(&mut self, fence: Fence) -> watch::Receiver<GrantEvent> {
         let belief = self.client.belief(fence).filter(|_| !self.has_left);
         let Some(until) = belief else {
             return watch::channel(GONE).1;
         };
-        let begin = || watch::channel(News::Until(until)).0;
+        let begin = || watch::channel(GrantEvent::Until(until)).0;
         self.guards.entry(fence).or_insert_with(begin).subscribe()
     }
 
-    fn news(&mut self, fence: Fence, news: News) {
+    fn news(&mut self, fence: Fence, news: GrantEvent) {
         let Some(teller) = self.guards.get(&fence) else {
             return;
         };
         if teller.send(news).is_err() {
             self.release(fence); // all its guards are gone without a command
-        } else if matches!(news, News::Lost(_)) {
+        } else if matches!(news, GrantEvent::Lost(_)) {
             self.guards.remove(&fence);
         }
     }
@@ -584,7 +586,7 @@ impl Driver {
                 let session = self.client.session().filter(|_| !self.is_away);
                 if session.is_some() && session != closed {
                     closed = session;
-                    self.own_call(Want::CloseSession);
+                    self.own_call(ClientCall::CloseSession);
                 }
                 self.settle();
                 if self.client.is_settled() {

@@ -10,13 +10,13 @@ use std::task::Poll;
 use std::time::Duration;
 use tenure_core::base::ids::{Fence, Slot, TicketId, Version};
 use tenure_core::base::time::HostTime;
-use tenure_core::client::{Failed, Loss, News, Want};
-use tenure_core::node::input::{Ask, Proof, Token, Verify};
+use tenure_core::client::{ClientCall, Failed, GrantEvent, Loss};
+use tenure_core::node::input::{ClientRequest, Proof, Token, Verify};
 use tenure_core::protocol::answer::{Answer, Grant};
 use tenure_core::protocol::command::{Mode, Write};
 use tenure_core::protocol::key::{Key, KeyKind};
-use tenure_core::protocol::lock_set::Parts;
-use tenure_core::query::{Claim, EventId, Scope, Transition, What};
+use tenure_core::protocol::lock_set::LockSet;
+use tenure_core::query::{Claim, EventId, LockEvent, LockEventKind, Scope};
 use tenure_core::wire::client::ServerMessage;
 use tenure_rt::clock::{self, millis};
 use tenure_rt::select;
@@ -39,7 +39,7 @@ pub struct Guard {
     grant: Grant,
     token: Token,
     slot: Slot,
-    news: watch::Receiver<News>,
+    news: watch::Receiver<GrantEvent>,
     /// The events of the lock. Requested only when a task waits for news, since they cost a call.
     told: Option<GuardWatch>,
     held: bool,
@@ -52,7 +52,7 @@ impl Guard {
         grant: Grant,
         token: Token,
         slot: Slot,
-        news: watch::Receiver<News>,
+        news: watch::Receiver<GrantEvent>,
     ) -> Self {
         Self {
             client,
@@ -100,12 +100,12 @@ impl Guard {
 
     /// The channel on which the guard hears of its lock.
     #[cfg(test)]
-    pub(crate) fn news_told(&self) -> watch::Receiver<News> {
+    pub(crate) fn news_told(&self) -> watch::Receiver<GrantEvent> {
         self.news.clone()
     }
 
     /// The state of the lock, as the client knows it.
-    pub fn news(&self) -> News {
+    pub fn news(&self) -> GrantEvent {
         *self.news.borrow()
     }
 
@@ -113,9 +113,9 @@ impl Guard {
     /// `None` means no limit. A lock that is in jeopardy or lost returns zero.
     pub fn until(&self) -> Option<HostTime> {
         match self.news() {
-            News::Until(until) => until,
-            News::Revoked { until, .. } => Some(until),
-            News::Jeopardy | News::Lost(_) => Some(HostTime::ZERO),
+            GrantEvent::Until(until) => until,
+            GrantEvent::Revoked { until, .. } => Some(until),
+            GrantEvent::Jeopardy | GrantEvent::Lost(_) => Some(HostTime::ZERO),
         }
     }
 
@@ -125,16 +125,16 @@ impl Guard {
     pub async fn lost(&mut self) -> Loss {
         let mut news = *self.news.borrow_and_update();
         loop {
-            if let News::Lost(loss) = news {
+            if let GrantEvent::Lost(loss) = news {
                 return loss;
             }
             news = self.changed().await;
         }
     }
 
-    /// Waits until the state of the lock changes. [`News::Revoked`] asks the holder to release the
+    /// Waits until the state of the lock changes. [`GrantEvent::Revoked`] asks the holder to release the
     /// lock: doing so early lets other clients in, and at the given time the lock is lost anyway.
-    pub async fn changed(&mut self) -> News {
+    pub async fn changed(&mut self) -> GrantEvent {
         if self.told.is_none() {
             self.told = GuardWatch::of(self);
         }
@@ -143,7 +143,7 @@ impl Guard {
             select! { biased;
                 changed = self.news.changed() => return match changed {
                     Ok(()) => self.news(),
-                    Err(_) => News::Lost(Loss::Time), // the client has ended
+                    Err(_) => GrantEvent::Lost(Loss::Time), // the client has ended
                 },
                 () = happens_to(fence, &mut self.told) => {
                     self.client.mention(DriverMessage::Check(fence));
@@ -186,11 +186,11 @@ impl Guard {
     /// Others hold the lock; another conversion already waits for this grant to end
     /// (`codes::UPGRADE_DEADLOCK`); the lock is not held any more; or no server answered.
     pub async fn convert(&mut self, mode: Mode, wait: Duration) -> Result<(), Error> {
-        let parts = |mode| Parts::one(self.grant.key().clone(), mode);
+        let parts = |mode| LockSet::one(self.grant.key().clone(), mode);
         let had = self.grant.parts.first().mode;
         let (had, meanwhile, wanted) = (parts(had), parts(had.common(mode)), parts(mode));
         self.grant.parts = meanwhile;
-        let want = Want::Convert {
+        let want = ClientCall::Convert {
             fence: self.grant.fence,
             parts: wanted.clone(),
             wait_ms: millis(wait),
@@ -256,16 +256,16 @@ impl Guard {
     /// Releases one entry of the grant, or `all`.
     async fn give_back(self, all: bool) -> Result<bool, Error> {
         let proof = self.proof();
-        match self.end_by(Ask::Release { proof, all }).await? {
+        match self.end_by(ClientRequest::Release { proof, all }).await? {
             Answer::Released { already, .. } => Ok(already),
             _ => Err(Error::Confused),
         }
     }
 
     /// Sends a request that gives the grant back.
-    pub(crate) async fn end_by(mut self, ask: Ask) -> Result<Answer, Error> {
-        let is_lost = matches!(self.news(), News::Lost(_));
-        let asked = self.client.ask(Want::Ask(ask)).await?;
+    pub(crate) async fn end_by(mut self, ask: ClientRequest) -> Result<Answer, Error> {
+        let is_lost = matches!(self.news(), GrantEvent::Lost(_));
+        let asked = self.client.ask(ClientCall::Ask(ask)).await?;
         self.held = false; // before that, dropping the guard releases it
         if !is_lost {
             return asked.end().await?.decided();
@@ -338,10 +338,14 @@ impl GuardWatch {
 
 /// Waits until a server reports an event that ended the grant, or that it may have missed one.
 async fn happens_to(fence: Fence, told: &mut Option<GuardWatch>) {
-    let concerns = |transition: &Transition| {
+    let concerns = |transition: &LockEvent| {
         let ends = matches!(
             transition.what,
-            What::Released | What::Revoked | What::Expired | What::Forced | What::Killed
+            LockEventKind::Released
+                | LockEventKind::Revoked
+                | LockEventKind::Expired
+                | LockEventKind::Forced
+                | LockEventKind::Killed
         );
         ends && transition.claim == Claim::Grant(fence)
     };
@@ -383,12 +387,15 @@ pub struct NotTransferred {
 
 impl Drop for Guard {
     fn drop(&mut self) {
-        if self.held && !matches!(self.news(), News::Lost(_)) {
+        if self.held && !matches!(self.news(), GrantEvent::Lost(_)) {
             // A release would retry an item at once and for ever, if its worker always gives up.
             self.client.mention(match self.grant.key().kind() {
                 KeyKind::Channel => {
                     let proof = self.proof();
-                    DriverMessage::Fail(self.grant.fence, Box::new(Ask::FailAttempt { proof }))
+                    DriverMessage::Fail(
+                        self.grant.fence,
+                        Box::new(ClientRequest::FailAttempt { proof }),
+                    )
                 }
                 _ => DriverMessage::Release(self.grant.fence),
             });

@@ -1,7 +1,8 @@
 //! The handle through which a program uses the client.
 
 use crate::driver::{
-    self, CALLS_QUEUED_MAX, CallResult, DriverMessage, Handle, MESSAGES_QUEUED_MAX, Shown, granted,
+    self, CALLS_QUEUED_MAX, CallResult, DriverMessage, DriverOutputs, Handle, MESSAGES_QUEUED_MAX,
+    granted,
 };
 use crate::election::Election;
 use crate::error::Error;
@@ -13,13 +14,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tenure_core::base::ids::{Fence, SessionId, TicketId, Version};
 use tenure_core::base::token::{Bound, PrivateKey, PublicKey, SessionText};
-use tenure_core::client::{CallId, Failed, HOLDS_MAX, Want};
+use tenure_core::client::{CallId, ClientCall, Failed, HOLDS_MAX};
 use tenure_core::config::ConfigVersion;
-use tenure_core::node::input::{Ask, Proof};
+use tenure_core::node::input::{ClientRequest, Proof};
 use tenure_core::protocol::answer::{Answer, Grant};
 use tenure_core::protocol::command::{Force, Kill, Write};
 use tenure_core::protocol::key::{Key, KeyError};
-use tenure_core::protocol::lock_set::Parts;
+use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::wire::client::ServerMessage;
 use tenure_rt::clock::millis;
 use tenure_rt::sync::mpsc::error::TrySendError;
@@ -45,7 +46,7 @@ struct HandleState {
     next_call: AtomicU64,
     has_session: bool,
     key: Option<PublicKey>,
-    shown: Shown,
+    shown: DriverOutputs,
     /// One permit for each call that the client's task has not taken yet.
     places: Arc<Semaphore>,
     /// One permit for each guard.
@@ -151,7 +152,7 @@ impl Client {
     ///
     /// The proof is wrong, or no server answered.
     pub async fn release(&self, proof: Proof) -> Result<bool, Error> {
-        match self.decide(Ask::release(proof)).await? {
+        match self.decide(ClientRequest::release(proof)).await? {
             Answer::Released { already, .. } => Ok(already),
             _ => Err(Error::Confused),
         }
@@ -167,7 +168,7 @@ impl Client {
     /// client could not get everything that it waits for: then nothing changes. Or no server
     /// answered.
     pub async fn transfer(&self, proof: Proof, to: TicketId) -> Result<(), Error> {
-        match self.decide(Ask::Transfer { proof, to }).await? {
+        match self.decide(ClientRequest::Transfer { proof, to }).await? {
             Answer::Transferred { .. } => Ok(()),
             _ => Err(Error::Confused),
         }
@@ -189,11 +190,13 @@ impl Client {
     pub async fn convert(
         &self,
         proof: Proof,
-        parts: Parts,
+        parts: LockSet,
         wait: Duration,
     ) -> Result<Option<(Grant, Proof)>, Error> {
         let convert = proof.convert(parts, millis(wait));
-        let reply = self.call(Want::Ask(Ask::Convert(convert))).await?;
+        let reply = self
+            .call(ClientCall::Ask(ClientRequest::Convert(convert)))
+            .await?;
         let ServerMessage::Decided { answer, token, .. } = reply.message else {
             return Err(Error::Confused);
         };
@@ -215,7 +218,9 @@ impl Client {
     ///
     /// The lock is not shared by permits (`codes::NO_PERMITS`), or no server answered.
     pub async fn resize(&self, key: Key, capacity: u32) -> Result<(), Error> {
-        self.decide(Ask::Resize { key, capacity }).await.map(drop)
+        self.decide(ClientRequest::Resize { key, capacity })
+            .await
+            .map(drop)
     }
 
     /// Ends the wait of a claim, whichever client made it, except claims of another session. Its
@@ -225,7 +230,9 @@ impl Client {
     ///
     /// The ticket does not wait any more (`codes::NO_SUCH_TICKET`), or no server answered.
     pub async fn cancel(&self, ticket: TicketId) -> Result<(), Error> {
-        self.decide(Ask::Cancel { ticket }).await.map(drop)
+        self.decide(ClientRequest::Cancel { ticket })
+            .await
+            .map(drop)
     }
 
     /// Takes a lock from its holder. Without [`Force::after_ms`] this happens at once, while the
@@ -237,7 +244,7 @@ impl Client {
     /// The lock is not held under this fence; the lock is static and the request gives its holder
     /// time to finish (`codes::NOT_LEASED`); the request has no reason; or no server answered.
     pub async fn force_unlock(&self, force: Force) -> Result<Forced, Error> {
-        match self.decide(Ask::Force(force)).await? {
+        match self.decide(ClientRequest::Force(force)).await? {
             Answer::Forced {
                 fence,
                 holder,
@@ -262,7 +269,7 @@ impl Client {
     /// There is no such session (`codes::NO_SUCH_SESSION`), the request has no reason, or no server
     /// answered.
     pub async fn kill_session(&self, kill: Kill) -> Result<Killed, Error> {
-        match self.decide(Ask::Kill(kill)).await? {
+        match self.decide(ClientRequest::Kill(kill)).await? {
             Answer::Killed {
                 session,
                 identifier,
@@ -295,7 +302,7 @@ impl Client {
         proof: Option<Proof>,
     ) -> Result<Version, Error> {
         let write = Box::new(write);
-        match self.decide(Ask::Write { write, proof }).await? {
+        match self.decide(ClientRequest::Write { write, proof }).await? {
             Answer::Written { version } => Ok(version),
             _ => Err(Error::Confused),
         }
@@ -310,7 +317,9 @@ impl Client {
     /// A later holder passed the gate, the fence was never granted, or no server answered.
     pub async fn pass(&self, key: Key, fence: Fence) -> Result<(), Error> {
         let fence = Some(fence);
-        self.decide(Ask::Pass { key, fence }).await.map(drop)
+        self.decide(ClientRequest::Pass { key, fence })
+            .await
+            .map(drop)
     }
 
     /// Removes the gate of a lock. Earlier holders of the lock pass again.
@@ -320,7 +329,9 @@ impl Client {
     /// No server answered.
     pub async fn remove_gate(&self, key: Key) -> Result<(), Error> {
         let fence = None;
-        self.decide(Ask::Pass { key, fence }).await.map(drop)
+        self.decide(ClientRequest::Pass { key, fence })
+            .await
+            .map(drop)
     }
 
     /// A leader election on the lock with this path.
@@ -393,7 +404,10 @@ impl Client {
     ///
     /// There is no session, or no server answered.
     pub async fn close_session(&self) -> Result<(), Error> {
-        self.call(Want::CloseSession).await?.decided().map(drop)
+        self.call(ClientCall::CloseSession)
+            .await?
+            .decided()
+            .map(drop)
     }
 
     /// Waits until everything is settled: the locks of guards are released, the outcome of
@@ -410,19 +424,19 @@ impl Client {
         while ended.changed().await.is_ok() {}
     }
 
-    pub(crate) async fn decide(&self, ask: Ask) -> Result<Answer, Error> {
-        self.call(Want::Ask(ask)).await?.decided()
+    pub(crate) async fn decide(&self, ask: ClientRequest) -> Result<Answer, Error> {
+        self.call(ClientCall::Ask(ask)).await?.decided()
     }
 
     /// Makes a call and waits for its result. If the caller drops the future, a waiting claim
     /// leaves the queue.
-    pub(crate) async fn call(&self, want: Want) -> Result<CallResult, Error> {
+    pub(crate) async fn call(&self, want: ClientCall) -> Result<CallResult, Error> {
         self.ask(want).await?.end().await
     }
 
     /// Passes a call to the client's task. The task makes it even if the caller does not wait for
     /// the result.
-    pub(crate) async fn ask(&self, want: Want) -> Result<PendingCall, Error> {
+    pub(crate) async fn ask(&self, want: ClientCall) -> Result<PendingCall, Error> {
         let place = Arc::clone(&self.shared.places).acquire_owned().await;
         let place = place.map_err(|_| Error::Closed)?;
         let call = CallId(self.shared.next_call.fetch_add(1, Ordering::Relaxed));

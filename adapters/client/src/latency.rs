@@ -5,31 +5,31 @@ use std::future::{Future, pending};
 use std::ops::ControlFlow;
 use std::pin::Pin;
 use std::time::Duration;
-use tenure_core::client::{CONNECT_PATIENCE, Client, Input, Probe};
+use tenure_core::client::{CONNECT_PATIENCE, Client, Input, LatencyProbe};
 use tenure_rt::net::Dialer;
 use tenure_rt::{clock, spawn};
 
 /// How long the measurement of one server may take.
 const PATIENCE: Duration = CONNECT_PATIENCE.saturating_mul(2);
 
-type Boxed<T> = Pin<Box<dyn Future<Output = T> + Send>>;
+type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
 /// The measurements of one client.
-pub(crate) struct Measuring {
+pub(crate) struct LatencyMonitor {
     /// The longest pause between two measurements. `None` if the client makes none.
     every: Option<Duration>,
-    step: Step,
+    step: MeasurementPhase,
 }
 
-enum Step {
+enum MeasurementPhase {
     Done,
-    Pausing(Boxed<()>),
-    Probing(Boxed<Vec<Option<Duration>>>),
+    Pausing(BoxFuture<()>),
+    Probing(BoxFuture<Vec<Option<Duration>>>),
 }
 
-impl Measuring {
+impl LatencyMonitor {
     pub(crate) const fn new(every: Option<Duration>) -> Self {
-        let step = Step::Done;
+        let step = MeasurementPhase::Done;
         Self { every, step }
     }
 
@@ -37,21 +37,21 @@ impl Measuring {
     pub(crate) async fn next(&mut self, client: &mut Client, way: (&Dialer, &[String])) -> Input {
         loop {
             self.step = match &mut self.step {
-                Step::Done => {
+                MeasurementPhase::Done => {
                     let pause = |every| client.pause_before_measuring(every);
                     match self.every.and_then(pause) {
-                        Some(pause) => Step::Pausing(Box::pin(clock::sleep(pause))),
-                        None => Step::Pausing(Box::pin(pending())),
+                        Some(pause) => MeasurementPhase::Pausing(Box::pin(clock::sleep(pause))),
+                        None => MeasurementPhase::Pausing(Box::pin(pending())),
                     }
                 }
-                Step::Pausing(pause) => {
+                MeasurementPhase::Pausing(pause) => {
                     pause.await;
-                    Step::Probing(measure_all(client, way))
+                    MeasurementPhase::Probing(measure_all(client, way))
                 }
-                Step::Probing(all) => {
+                MeasurementPhase::Probing(all) => {
                     let round_trips = all.await;
                     tracing::debug!(endpoints = ?way.1, ?round_trips, "measured the servers");
-                    self.step = Step::Done;
+                    self.step = MeasurementPhase::Done;
                     return Input::Measured { round_trips };
                 }
             };
@@ -63,7 +63,7 @@ impl Measuring {
 fn measure_all(
     client: &Client,
     (dialer, endpoints): (&Dialer, &[String]),
-) -> Boxed<Vec<Option<Duration>>> {
+) -> BoxFuture<Vec<Option<Duration>>> {
     let start = |endpoint: &String| {
         let measure = measure(client.probe(), dialer.clone(), endpoint.clone());
         spawn(clock::timeout(PATIENCE, measure))
@@ -78,7 +78,7 @@ fn measure_all(
     })
 }
 
-async fn measure(mut probe: Probe, dialer: Dialer, endpoint: String) -> Option<Duration> {
+async fn measure(mut probe: LatencyProbe, dialer: Dialer, endpoint: String) -> Option<Duration> {
     let mut stream = dialer.dial(&endpoint, CONNECT_PATIENCE).await.ok()?;
     let (mut input, mut output) = (BytesMut::new(), BytesMut::new());
     while stream.read(&mut input).await.ok()? > 0 {

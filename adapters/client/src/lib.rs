@@ -58,23 +58,39 @@ pub use watch::Watching;
 pub use tenure_core::base::ids::{Fence, ItemId, SessionId, Slot, TicketId, TraceId, Version};
 pub use tenure_core::base::time::{ClusterTime, HostTime};
 pub use tenure_core::base::token::{PrivateKey, PublicKey, SessionText, TokenText};
-pub use tenure_core::client::{Failed, Loss, News};
+pub use tenure_core::client::{Failed, GrantEvent, Loss};
 pub use tenure_core::config::ConfigVersion;
-pub use tenure_core::node::input::{Ask, Proof, Token, Verify};
+pub use tenure_core::node::input::{ClientRequest, Proof, Token, Verify};
 pub use tenure_core::protocol::answer::{Blocker, Grant};
-pub use tenure_core::protocol::command::{Acquire, Cause, Force, Kill, Life, Mode, Write};
+pub use tenure_core::protocol::command::{Acquire, Cause, Force, Kill, Lifetime, Mode, Write};
 pub use tenure_core::protocol::key::{Key, Value};
-pub use tenure_core::protocol::lock_set::{Part, Parts, PartsError};
+pub use tenure_core::protocol::lock_set::{LockSet, Part, PartsError};
 pub use tenure_core::protocol::tags::Tags;
 pub use tenure_core::query::{
-    CardView, ChannelOrder, Claim, EventId, EventPage, EventQuery, Group, HolderView, ItemFailure,
-    ItemState, ItemView, LimitQuery, LimitView, Listing, LockView, Order, Page, Paging, PlaceView,
-    QueueView, RowPage, Scope, Selector, SelectorError, Transition, Verdict, WaiterView,
-    WaitingView, What,
+    ChannelOrder, Claim, EventId, EventPage, EventQuery, Group, HolderView, ItemFailure, ItemState,
+    ItemView, LimitQuery, LimitView, Listing, LockEvent, LockEventKind, LockView, MetadataView,
+    Order, Page, Paging, PositionView, QueueView, RowPage, Scope, Selector, SelectorError, Verdict,
+    WaiterView, WaitingView,
 };
 pub use tenure_core::wire::client::{Explained, Rejection, ServerRow};
 pub use tenure_core::wire::codes;
 
+// The earlier names of enums. A deprecated `type` would not let programs import the variants.
+#[doc(hidden)]
+pub use self::{ClientRequest as Ask, GrantEvent as News, Lifetime as Life, LockEventKind as What};
+
+/// The earlier name of [`MetadataView`].
+#[deprecated(note = "use `MetadataView`")]
+pub type CardView = MetadataView;
+/// The earlier name of [`LockSet`].
+#[deprecated(note = "use `LockSet`")]
+pub type Parts = LockSet;
+/// The earlier name of [`PositionView`].
+#[deprecated(note = "use `PositionView`")]
+pub type PlaceView = PositionView;
+/// The earlier name of [`LockEvent`].
+#[deprecated(note = "use `LockEvent`")]
+pub type Transition = LockEvent;
 /// The earlier name of [`ConfigVersion`].
 #[deprecated(note = "use `ConfigVersion`")]
 pub type Mark = ConfigVersion;

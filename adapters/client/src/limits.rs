@@ -4,8 +4,8 @@ use crate::error::Error;
 use crate::handle::Client;
 use crate::lock::LockRequest;
 use crate::queries::{Seen, seen};
-use tenure_core::client::Want;
-use tenure_core::node::input::{Ask, Query};
+use tenure_core::client::ClientCall;
+use tenure_core::node::input::{ClientRequest, Query};
 use tenure_core::protocol::answer::Answer;
 use tenure_core::protocol::key::Key;
 use tenure_core::query::{Group, LimitQuery, LimitView, RowPage};
@@ -43,7 +43,10 @@ impl Client {
         max: Option<u32>,
     ) -> Result<bool, Error> {
         let name = name.to_owned();
-        match self.decide(Ask::SetLimit { name, group, max }).await? {
+        match self
+            .decide(ClientRequest::SetLimit { name, group, max })
+            .await?
+        {
             Answer::LimitSet { is_new } => Ok(is_new),
             _ => Err(Error::Confused),
         }
@@ -56,7 +59,7 @@ impl Client {
     /// There is no such limit (`codes::NO_SUCH_LIMIT`), or no server answered.
     pub async fn remove_limit(&self, name: &str) -> Result<u64, Error> {
         let name = name.to_owned();
-        match self.decide(Ask::RemoveLimit { name }).await? {
+        match self.decide(ClientRequest::RemoveLimit { name }).await? {
             Answer::LimitRemoved { overrides } => Ok(overrides),
             _ => Err(Error::Confused),
         }
@@ -68,7 +71,7 @@ impl Client {
     ///
     /// The query names a limit that does not exist (`codes::NO_SUCH_LIMIT`), or no server answered.
     pub async fn list_limits(&self, query: LimitQuery) -> Result<Seen<RowPage<LimitView>>, Error> {
-        seen!(self, Ask::Read(Query::Limits(query)), Limits)
+        seen!(self, ClientRequest::Read(Query::Limits(query)), Limits)
     }
 
     /// The limits that apply to a claim with these pairs, each before its overrides, with the use

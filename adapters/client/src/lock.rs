@@ -7,12 +7,12 @@ use crate::queries::Seen;
 use bytes::Bytes;
 use std::time::Duration;
 use tenure_core::base::limits::TTL_MS_DEFAULT;
-use tenure_core::client::{Failed, Want};
-use tenure_core::node::input::Ask;
+use tenure_core::client::{ClientCall, Failed};
+use tenure_core::node::input::ClientRequest;
 use tenure_core::protocol::answer::Answer;
-use tenure_core::protocol::command::{Acquire, Life, Mode};
+use tenure_core::protocol::command::{Acquire, Lifetime, Mode};
 use tenure_core::protocol::key::{Key, KeyError, KeyKind};
-use tenure_core::protocol::lock_set::{Part, Parts};
+use tenure_core::protocol::lock_set::{LockSet, Part};
 use tenure_core::protocol::tags::Tags;
 use tenure_core::query::ItemView;
 use tenure_core::wire::client::{Explained, ServerMessage};
@@ -27,7 +27,7 @@ pub struct LockRequest {
     client: Client,
     key: Result<Key, KeyError>,
     mode: Mode,
-    life: Life,
+    life: Lifetime,
     wait: Duration,
     holder: Bytes,
     renew: bool,
@@ -45,14 +45,14 @@ pub struct LockRequest {
 
 impl LockRequest {
     pub(crate) fn new(client: Client, key: Result<Key, KeyError>, session: bool) -> Self {
-        let lease = Life::Lease {
+        let lease = Lifetime::Lease {
             ttl_ms: TTL_MS_DEFAULT,
         };
         Self {
             client,
             key,
             mode: Mode::Exclusive,
-            life: if session { Life::Session } else { lease },
+            life: if session { Lifetime::Session } else { lease },
             wait: Duration::ZERO,
             holder: Bytes::new(),
             renew: true,
@@ -95,27 +95,27 @@ impl LockRequest {
     /// Requests a lease that lasts for `ttl` after each renewal.
     pub fn ttl(mut self, ttl: Duration) -> Self {
         let ttl_ms = millis(ttl);
-        self.life = Life::Lease { ttl_ms };
+        self.life = Lifetime::Lease { ttl_ms };
         self
     }
 
     /// Requests a lock that lasts as long as the client's session. This is the default if the
     /// client has one.
     pub const fn in_session(mut self) -> Self {
-        self.life = Life::Session;
+        self.life = Lifetime::Session;
         self
     }
 
     /// Requests a static lock: it lasts until it is released, even if the client dies.
     pub const fn forever(mut self) -> Self {
-        self.life = Life::Static;
+        self.life = Lifetime::Static;
         self
     }
 
     /// Requests a static lock, as [`Self::forever`], that ends at the latest after this time: up to
     /// ten years, from the grant on. It cannot be renewed.
     pub fn expires(mut self, after: Duration) -> Self {
-        self.life = Life::Fixed { ms: millis(after) };
+        self.life = Lifetime::Fixed { ms: millis(after) };
         self
     }
 
@@ -264,7 +264,7 @@ impl LockRequest {
             acquire.parts = acquire.parts.with_value(value);
         }
         let place = client.permit_for_guard()?;
-        let mut reply = client.call(Want::Acquire { acquire, renew }).await?;
+        let mut reply = client.call(ClientCall::Acquire { acquire, renew }).await?;
         let (
             ServerMessage::Decided {
                 answer: Answer::Granted(grant),
@@ -290,7 +290,7 @@ impl LockRequest {
     /// No server answered.
     pub async fn explain(self) -> Result<Seen<Explained>, Error> {
         let client = self.client.clone();
-        client.explain(Ask::Acquire(self.claim()?)).await
+        client.explain(ClientRequest::Acquire(self.claim()?)).await
     }
 
     fn claim(self) -> Result<Acquire, Error> {
@@ -308,7 +308,7 @@ impl LockRequest {
     }
 
     /// The locks that the request names, each with its mode.
-    fn parts(&self) -> Result<Parts, Error> {
+    fn parts(&self) -> Result<LockSet, Error> {
         let invalid = |detail| Error::Failed(Failed::Invalid(detail));
         if !self.instead.is_empty() && (self.overlaps || !self.beside.is_empty()) {
             let detail = "a claim for any one of several locks can't also take other locks or overlapping pairs";
@@ -333,7 +333,7 @@ impl LockRequest {
             parts.extend(keys.into_iter().map(|key| Part { key, mode }));
         }
         let detail = "a claim can name at most 64 different locks, of 16 KiB in total";
-        Parts::new(parts).map_err(|_| invalid(detail))
+        LockSet::new(parts).map_err(|_| invalid(detail))
     }
 
     /// Takes the lock if it is free, without waiting.

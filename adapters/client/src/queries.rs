@@ -6,11 +6,11 @@ use crate::watch::Watching;
 use tenure_core::base::ids::{NodeId, Slot, TicketId};
 use tenure_core::base::limits::WATCH_MS_MAX;
 use tenure_core::base::time::ClusterTime;
-use tenure_core::client::Want;
-use tenure_core::node::input::{Ask, Query, Verify, Watch, Watched};
+use tenure_core::client::ClientCall;
+use tenure_core::node::input::{ClientRequest, Query, Verify, Watch, Watched};
 use tenure_core::protocol::key::Key;
 use tenure_core::query::{
-    EventId, EventPage, EventQuery, Listing, LockView, Page, PlaceView, Scope, Verdict,
+    EventId, EventPage, EventQuery, Listing, LockView, Page, PositionView, Scope, Verdict,
 };
 use tenure_core::wire::client::{Explained, ServerMessage, ServerRow};
 
@@ -45,7 +45,7 @@ pub struct Servers {
 /// Sends a query, and takes the value out of the message that answers it.
 macro_rules! seen {
     ($client:expr, $ask:expr, $message:ident) => {
-        match $client.call(Want::Ask($ask)).await?.message {
+        match $client.call(ClientCall::Ask($ask)).await?.message {
             ServerMessage::$message(at, value) => Ok(Seen {
                 value,
                 slot: at.slot,
@@ -65,7 +65,7 @@ impl Client {
     ///
     /// No server answered.
     pub async fn inspect(&self, key: Key) -> Result<Seen<LockView>, Error> {
-        seen!(self, Ask::Read(Query::Inspect { key }), Lock)
+        seen!(self, ClientRequest::Read(Query::Inspect { key }), Lock)
     }
 
     /// The state of a lock as one server knows it. The server answers at once, also without a
@@ -76,7 +76,7 @@ impl Client {
     ///
     /// No server answered.
     pub async fn inspect_stale(&self, key: Key) -> Result<Seen<LockView>, Error> {
-        seen!(self, Ask::Stale(Query::Inspect { key }), Lock)
+        seen!(self, ClientRequest::Stale(Query::Inspect { key }), Lock)
     }
 
     /// Checks whether a grant still holds the lock, for a client other than its holder: by its
@@ -88,7 +88,7 @@ impl Client {
     ///
     /// The token is wrong (`codes::BAD_PROOF`), or no server answered.
     pub async fn verify(&self, grant: impl Into<Verify> + Send) -> Result<Seen<Verdict>, Error> {
-        let ask = Ask::Read(Query::Verify(grant.into()));
+        let ask = ClientRequest::Read(Query::Verify(grant.into()));
         seen!(self, ask, Verdict)
     }
 
@@ -98,7 +98,7 @@ impl Client {
     ///
     /// No server answered.
     pub async fn list(&self, listing: Listing) -> Result<Seen<Page>, Error> {
-        seen!(self, Ask::Read(Query::List(listing)), Locks)
+        seen!(self, ClientRequest::Read(Query::List(listing)), Locks)
     }
 
     /// A page of locks as one server knows them. See [`Self::inspect_stale`].
@@ -107,7 +107,7 @@ impl Client {
     ///
     /// No server answered.
     pub async fn list_stale(&self, listing: Listing) -> Result<Seen<Page>, Error> {
-        seen!(self, Ask::Stale(Query::List(listing)), Locks)
+        seen!(self, ClientRequest::Stale(Query::List(listing)), Locks)
     }
 
     /// The position of a waiting claim, the clients before it, and about how long it will wait.
@@ -116,8 +116,8 @@ impl Client {
     /// # Errors
     ///
     /// No server answered.
-    pub async fn place(&self, ticket: TicketId) -> Result<Seen<Option<PlaceView>>, Error> {
-        let ask = Ask::Read(Query::Position { ticket });
+    pub async fn place(&self, ticket: TicketId) -> Result<Seen<Option<PositionView>>, Error> {
+        let ask = ClientRequest::Read(Query::Position { ticket });
         seen!(self, ask, Position)
     }
 
@@ -132,10 +132,10 @@ impl Client {
         &self,
         ticket: TicketId,
         position: u64,
-    ) -> Result<Seen<Option<PlaceView>>, Error> {
+    ) -> Result<Seen<Option<PositionView>>, Error> {
         let what = Watched::Position { ticket, position };
         let wait_ms = WATCH_MS_MAX;
-        let ask = Ask::Watch(Watch { what, wait_ms });
+        let ask = ClientRequest::Watch(Watch { what, wait_ms });
         seen!(self, ask, Position)
     }
 
@@ -146,8 +146,8 @@ impl Client {
     /// # Errors
     ///
     /// No server answered, the proof is wrong, or the request changes nothing.
-    pub async fn explain(&self, ask: Ask) -> Result<Seen<Explained>, Error> {
-        let ask = Ask::Explain {
+    pub async fn explain(&self, ask: ClientRequest) -> Result<Seen<Explained>, Error> {
+        let ask = ClientRequest::Explain {
             ask: Box::new(ask),
             is_stale: false,
         };
@@ -162,7 +162,8 @@ impl Client {
     ///
     /// No server answered.
     pub async fn history(&self, query: EventQuery) -> Result<Seen<EventPage>, Error> {
-        self.event_page(Ask::Read(Query::Events(query))).await
+        self.event_page(ClientRequest::Read(Query::Events(query)))
+            .await
     }
 
     /// The past events of locks as one server knows them. See [`Self::inspect_stale`].
@@ -171,7 +172,8 @@ impl Client {
     ///
     /// No server answered.
     pub async fn history_stale(&self, query: EventQuery) -> Result<Seen<EventPage>, Error> {
-        self.event_page(Ask::Stale(Query::Events(query))).await
+        self.event_page(ClientRequest::Stale(Query::Events(query)))
+            .await
     }
 
     /// Follows the events of locks after the given position, or from now on if `None`.
@@ -194,9 +196,9 @@ impl Client {
         Ok(Watching::new(self.inner(), of, after))
     }
 
-    pub(crate) async fn event_page(&self, ask: Ask) -> Result<Seen<EventPage>, Error> {
-        let is_stale = matches!(ask, Ask::Stale(_) | Ask::Watch(_));
-        match self.call(Want::Ask(ask)).await?.message {
+    pub(crate) async fn event_page(&self, ask: ClientRequest) -> Result<Seen<EventPage>, Error> {
+        let is_stale = matches!(ask, ClientRequest::Stale(_) | ClientRequest::Watch(_));
+        match self.call(ClientCall::Ask(ask)).await?.message {
             ServerMessage::Events { page, slot, stamp } => Ok(Seen {
                 value: page,
                 slot,
@@ -213,7 +215,11 @@ impl Client {
     ///
     /// No server answered.
     pub async fn servers(&self) -> Result<Servers, Error> {
-        match self.call(Want::Ask(Ask::Servers)).await?.message {
+        match self
+            .call(ClientCall::Ask(ClientRequest::Servers))
+            .await?
+            .message
+        {
             ServerMessage::Servers {
                 servers,
                 by,

@@ -7,8 +7,8 @@ use bytes::Bytes;
 use std::time::Duration;
 use tenure_core::base::ids::ItemId;
 use tenure_core::base::limits::ATTEMPTS_DEFAULT;
-use tenure_core::client::Want;
-use tenure_core::node::input::{Ask, Query};
+use tenure_core::client::ClientCall;
+use tenure_core::node::input::{ClientRequest, Query};
 use tenure_core::protocol::answer::Answer;
 use tenure_core::protocol::key::Key;
 use tenure_core::query::{ItemQuery, ItemState, ItemView, Paging, QueueView, RowPage, Selector};
@@ -88,7 +88,7 @@ impl PushRequest {
     ///
     /// The queue is full (`codes::QUOTA`), a value is out of bounds, or no server answered.
     pub async fn send(self) -> Result<Pushed, Error> {
-        let push = Ask::Push {
+        let push = ClientRequest::Push {
             channel: Key::channel(&self.queue, self.channel.as_ref())?,
             data: self.data,
             replace: self.replace,
@@ -127,7 +127,7 @@ impl Client {
     ///
     /// No server answered.
     pub async fn list_queues(&self, paging: Paging) -> Result<Seen<RowPage<QueueView>>, Error> {
-        seen!(self, Ask::Read(Query::Queues(paging)), Queues)
+        seen!(self, ClientRequest::Read(Query::Queues(paging)), Queues)
     }
 
     /// A page of the items of a work queue: all, or those in one state. Linearizable.
@@ -146,7 +146,7 @@ impl Client {
             state,
             paging,
         };
-        seen!(self, Ask::Read(Query::Items(query)), Items)
+        seen!(self, ClientRequest::Read(Query::Items(query)), Items)
     }
 
     /// Lets a failed or delayed item wait for a worker at once, with all of its attempts.
@@ -157,7 +157,9 @@ impl Client {
     /// server answered.
     pub async fn retry_item(&self, queue: &str, item: ItemId) -> Result<(), Error> {
         let queue = Key::channel(queue, None)?;
-        self.decide(Ask::RetryItem { queue, item }).await.map(drop)
+        self.decide(ClientRequest::RetryItem { queue, item })
+            .await
+            .map(drop)
     }
 
     /// Removes an item.
@@ -167,7 +169,9 @@ impl Client {
     /// The same as for [`Self::retry_item`].
     pub async fn drop_item(&self, queue: &str, item: ItemId) -> Result<(), Error> {
         let queue = Key::channel(queue, None)?;
-        self.decide(Ask::DropItem { queue, item }).await.map(drop)
+        self.decide(ClientRequest::DropItem { queue, item })
+            .await
+            .map(drop)
     }
 
     /// Removes an item if it has used up its attempts.
@@ -177,7 +181,7 @@ impl Client {
     /// The same as for [`Self::retry_item`]. An item that has not failed counts as no such item.
     pub async fn drop_failed_item(&self, queue: &str, item: ItemId) -> Result<(), Error> {
         let queue = Key::channel(queue, None)?;
-        let remove = Ask::DropFailedItem { queue, item };
+        let remove = ClientRequest::DropFailedItem { queue, item };
         self.decide(remove).await.map(drop)
     }
 
@@ -192,7 +196,7 @@ impl Client {
         queue: &str,
         selector: Option<Selector>,
     ) -> Result<Vec<ItemId>, Error> {
-        let retry = |queue, item| Ask::RetryItem { queue, item };
+        let retry = |queue, item| ClientRequest::RetryItem { queue, item };
         self.change_items(queue, (Some(ItemState::Failed), selector), retry)
             .await
     }
@@ -209,7 +213,7 @@ impl Client {
         state: Option<ItemState>,
         selector: Option<Selector>,
     ) -> Result<Vec<ItemId>, Error> {
-        self.change_items(queue, (state, selector), Ask::drop_item_in(state))
+        self.change_items(queue, (state, selector), ClientRequest::drop_item_in(state))
             .await
     }
 
@@ -217,7 +221,7 @@ impl Client {
         &self,
         queue: &str,
         (state, selector): (Option<ItemState>, Option<Selector>),
-        change: fn(Key, ItemId) -> Ask,
+        change: fn(Key, ItemId) -> ClientRequest,
     ) -> Result<Vec<ItemId>, Error> {
         // The whole list comes first: otherwise a busy producer would keep this going for ever.
         let (mut listed, mut paging) = (

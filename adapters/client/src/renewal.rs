@@ -3,7 +3,7 @@
 use crate::error::Error;
 use crate::handle::Client;
 use std::time::Duration;
-use tenure_core::client::Want;
+use tenure_core::client::ClientCall;
 use tenure_core::node::input::Proof;
 use tenure_core::protocol::answer::Answer;
 use tenure_rt::clock::millis;
@@ -56,7 +56,7 @@ impl Client {
         follows: Option<u32>,
     ) -> Result<Renewal, Error> {
         let ttl_ms = ttl.map(millis);
-        let want = Want::Renew {
+        let want = ClientCall::Renew {
             proof,
             ttl_ms,
             follows,

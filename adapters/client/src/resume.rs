@@ -7,8 +7,8 @@ use crate::handle::Client;
 use crate::options::Options;
 use tenure_core::base::ids::Fence;
 use tenure_core::base::token::SessionText;
-use tenure_core::client::Want;
-use tenure_core::node::input::{Ask, Query};
+use tenure_core::client::ClientCall;
+use tenure_core::node::input::{ClientRequest, Query};
 use tenure_core::query::WaitingView;
 use tenure_core::wire::client::ServerMessage;
 
@@ -46,7 +46,9 @@ impl Client {
         loop {
             let session = session.session;
             let query = Query::SessionContents { session, after };
-            let reply = client.call(Want::Ask(Ask::Read(query))).await?;
+            let reply = client
+                .call(ClientCall::Ask(ClientRequest::Read(query)))
+                .await?;
             let ServerMessage::SessionContents {
                 contents,
                 tokens,

@@ -8,10 +8,10 @@ use std::ops::{Deref, DerefMut};
 use std::time::Duration;
 use tenure_core::base::limits::REASON_BYTES_MAX;
 use tenure_core::client::Failed;
-use tenure_core::node::input::Ask;
+use tenure_core::node::input::ClientRequest;
 use tenure_core::protocol::answer::Answer;
 use tenure_core::protocol::key::Key;
-use tenure_core::protocol::lock_set::Parts;
+use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::protocol::tags::Tags;
 use tenure_core::query::{ChannelOrder, ItemView, Selector};
 
@@ -94,7 +94,7 @@ impl TakeRequest {
     ///
     /// No item was ready in time (`codes::NO_ITEM`), or no server answered.
     pub async fn acquire(self) -> Result<ItemGuard, Error> {
-        let parts = Parts::next_item(&self.queue, self.selector.as_ref(), self.order)?;
+        let parts = LockSet::next_item(&self.queue, self.selector.as_ref(), self.order)?;
         let request = self.request.named(parts.first().key.clone());
         let (guard, item) = request.granted().await?;
         // The answer to a repeated request has no item if the grant has ended since.
@@ -127,7 +127,10 @@ impl ItemGuard {
     /// answered yet: then the client reports the item as soon as one does.
     pub async fn done(self) -> Result<(), Error> {
         let proof = self.guard.proof();
-        self.guard.end_by(Ask::Complete { proof }).await.map(drop)
+        self.guard
+            .end_by(ClientRequest::Complete { proof })
+            .await
+            .map(drop)
     }
 
     /// Reports a failed attempt, and releases the channel. Returns the time until the next attempt:
@@ -156,7 +159,7 @@ impl ItemGuard {
             .map(|(at, letter)| (at + letter.len_utf8(), letter));
         let fitting = ends.take_while(|(end, _)| *end <= REASON_BYTES_MAX);
         let reason = fitting.map(|(_, letter)| letter).collect();
-        let report = Ask::fail_attempt(self.guard.proof(), exit_status, reason);
+        let report = ClientRequest::fail_attempt(self.guard.proof(), exit_status, reason);
         match self.guard.end_by(report).await? {
             Answer::AttemptFailed { retry_ms, .. } => Ok(retry_ms.map(Duration::from_millis)),
             _ => Err(Error::Confused),

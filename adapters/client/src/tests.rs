@@ -1,8 +1,8 @@
 //! Tests of the client with a real node over real sockets. Its disk writes at once.
 
 use crate::{
-    Client, Error, Key, Life, Listing, Loss, Mode, News, Options, Order, Selector, SessionOptions,
-    Token, Verify, codes,
+    Client, Error, GrantEvent, Key, Lifetime, Listing, Loss, Mode, Options, Order, Selector,
+    SessionOptions, Token, Verify, codes,
 };
 use server::Server;
 use std::future::Future;
@@ -71,8 +71,8 @@ fn a_lock_is_taken_seen_and_given_back() {
         let client = client(&server);
         let guard = client.lock("a/b").holder("alice").acquire().await;
         let guard = guard.expect("it is free");
-        assert_eq!(guard.grant().life, Life::Lease { ttl_ms: 30_000 });
-        assert!(matches!(guard.news(), News::Until(Some(until)) if until > clock::now()));
+        assert_eq!(guard.grant().life, Lifetime::Lease { ttl_ms: 30_000 });
+        assert!(matches!(guard.news(), GrantEvent::Until(Some(until)) if until > clock::now()));
 
         let seen = client
             .inspect(path("a/b"))
@@ -231,7 +231,7 @@ fn a_lease_is_renewed_as_long_as_its_guard_lives() {
         let mut guard = client.lock("x").ttl(ttl).acquire().await.expect("free");
         let first = guard.until();
         for _ in 0..3 {
-            let News::Until(_) = guard.changed().await else {
+            let GrantEvent::Until(_) = guard.changed().await else {
                 panic!("a renewal is answered");
             };
         }
@@ -246,9 +246,9 @@ fn a_session_keeps_its_locks_and_takes_them_along_at_its_end() {
         let other = client(&server);
         let client = in_session(&server, 500);
         let mut guard = client.lock("x").acquire().await.expect("it is free");
-        assert_eq!(guard.grant().life, Life::Session);
+        assert_eq!(guard.grant().life, Lifetime::Session);
         for _ in 0..3 {
-            assert!(matches!(guard.changed().await, News::Until(Some(_))));
+            assert!(matches!(guard.changed().await, GrantEvent::Until(Some(_))));
         }
         client.close_session().await.expect("the server answers");
         assert_eq!(guard.lost().await, Loss::Session);
@@ -303,7 +303,7 @@ fn a_broken_connection_is_made_again_and_nothing_is_lost() {
             .expect("it is connected again");
         assert_eq!(seen.value.holders[0].fence, guard.fence());
         assert_eq!(seen.value.waiting, 1, "the claim kept its place, once");
-        assert!(matches!(guard.news(), News::Until(Some(_))));
+        assert!(matches!(guard.news(), GrantEvent::Until(Some(_))));
         guard.release().await.expect("the server answers");
         let next = call.await.expect("the task lives");
         assert!(next.is_ok());

@@ -6,7 +6,7 @@ use tenure_core::base::time::HostTime;
 
 /// Counts refused connections until a server answers.
 #[derive(Debug)]
-pub(crate) struct ConnectPatience {
+pub(crate) struct UnreachableDetector {
     /// How long connections may be refused. `None` means no limit.
     patience: Option<Duration>,
     began: HostTime,
@@ -14,7 +14,7 @@ pub(crate) struct ConnectPatience {
     in_a_row: usize,
 }
 
-impl ConnectPatience {
+impl UnreachableDetector {
     pub(crate) const fn new(patience: Option<Duration>, servers: usize, now: HostTime) -> Self {
         Self {
             patience,

@@ -7,7 +7,7 @@ use std::fmt;
 use std::fmt::{Debug, Formatter};
 use std::pin::Pin;
 use tenure_core::base::limits::HISTORY_PAGE_MAX;
-use tenure_core::node::input::{Ask, Watch, Watched};
+use tenure_core::node::input::{ClientRequest, Watch, Watched};
 use tenure_core::query::{EventId, EventPage, EventQuery, Scope};
 
 /// How long one request for events may wait at the server, which forgets a client that is gone
@@ -66,7 +66,7 @@ impl Watching {
                     after: Some(self.after),
                     limit: HISTORY_PAGE_MAX,
                 };
-                let ask = Ask::Watch(Watch {
+                let ask = ClientRequest::Watch(Watch {
                     what: Watched::Locks(query),
                     wait_ms: WAIT_MS,
                 });

@@ -11,13 +11,13 @@ use tenure_core::wal::writer::WriteGroup;
 
 /// The segment that groups are stored into.
 #[derive(Clone)]
-pub(crate) struct Active {
+pub(crate) struct ActiveSegment {
     number: SegmentNo,
     file: Arc<File>,
     path: Arc<Path>,
 }
 
-impl Active {
+impl ActiveSegment {
     /// Each byte of `file` was written and synced before.
     pub(crate) fn new(number: SegmentNo, file: File, segments: &Segments) -> Self {
         let (file, path) = (Arc::new(file), segments.path(number).into());

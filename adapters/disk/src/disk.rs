@@ -1,11 +1,11 @@
 //! An open data directory.
 
-use crate::active_segment::Active;
+use crate::active_segment::ActiveSegment;
 use crate::counters::Counters;
 use crate::directory_lock::DirectoryLock;
 use crate::error::DiskError;
-use crate::files::{Files, check_in_place};
-use crate::group_write::{GroupWrite, Sealed};
+use crate::files::{TracedFs, check_in_place};
+use crate::group_write::{GroupWrite, SealedWrite};
 use crate::log_end_file::EndFile;
 use crate::log_read::LogRead;
 use crate::segments::Segments;
@@ -18,10 +18,10 @@ use std::time::{Duration, Instant};
 use tenure_core::base::ids::{Ballot, RecordNo, Slot};
 use tenure_core::base::level::Level;
 use tenure_core::config::Membership;
-use tenure_core::node::input::Space;
+use tenure_core::node::input::DiskSpace;
 use tenure_core::replica::record::Record;
-use tenure_core::wal::superblock::{Durable, Pending, Superblock};
-use tenure_core::wal::writer::{WriteGroup, Writer};
+use tenure_core::wal::superblock::{DurableSuperblock, PendingSuperblock, Superblock};
+use tenure_core::wal::writer::{LogWriter, WriteGroup};
 
 /// How often the server checks that the files that it writes to still have their names.
 const CHECK_NAMES_EVERY: Duration = Duration::from_secs(1);
@@ -33,11 +33,11 @@ pub struct Disk {
     pub(crate) superblock_file: Arc<SuperblockFile>,
     pub(crate) end_file: Arc<EndFile>,
     pub(crate) names_checked_at: Instant,
-    pub(crate) writer: Writer,
-    pub(crate) active: Active,
+    pub(crate) writer: LogWriter,
+    pub(crate) active: ActiveSegment,
     pub(crate) spares: Spares,
     pub(crate) shared: Arc<DiskState>,
-    pub(crate) files: Files,
+    pub(crate) files: TracedFs,
     /// Released last.
     pub(crate) _lock: Arc<DirectoryLock>,
 }
@@ -52,7 +52,7 @@ pub(crate) struct DiskState {
     /// The sealed group that is not synced yet.
     unsynced: Mutex<Option<WriteGroup>>,
     /// `None` while a change has it, and after a failed write.
-    superblock: Mutex<Option<Durable>>,
+    superblock: Mutex<Option<DurableSuperblock>>,
     /// The slot of the newest durable snapshot. Zero if there is none.
     newest_snapshot: AtomicU64,
     /// When a snapshot was last written to. `None` if none is being written.
@@ -79,7 +79,7 @@ impl DiskState {
         lock(&self.counters)
     }
 
-    pub(crate) fn superblock(&self) -> MutexGuard<'_, Option<Durable>> {
+    pub(crate) fn superblock(&self) -> MutexGuard<'_, Option<DurableSuperblock>> {
         lock(&self.superblock)
     }
 
@@ -112,9 +112,9 @@ pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 /// Reads the counters of a disk, from any thread.
 #[derive(Clone, Debug)]
-pub struct Counting(Arc<DiskState>);
+pub struct CounterReader(Arc<DiskState>);
 
-impl Counting {
+impl CounterReader {
     /// The counters since the disk was opened.
     pub fn read(&self) -> Counters {
         *self.0.counters()
@@ -152,7 +152,10 @@ impl SuperblockWriter {
         self.change(|durable| durable.store_level(level))
     }
 
-    fn change(&self, change: impl FnOnce(Durable) -> Pending) -> Result<(), DiskError> {
+    fn change(
+        &self,
+        change: impl FnOnce(DurableSuperblock) -> PendingSuperblock,
+    ) -> Result<(), DiskError> {
         self.shared.check()?;
         let before = self.shared.superblock().take();
         let pending = change(before.ok_or(DiskError::SuperblockAway)?);
@@ -190,7 +193,7 @@ impl Disk {
     /// # Errors
     ///
     /// The previous group is not synced yet, or the disk failed.
-    pub fn seal(&mut self) -> Result<Sealed, DiskError> {
+    pub fn seal(&mut self) -> Result<SealedWrite, DiskError> {
         self.shared.check()?;
         if lock(&self.shared.unsynced).is_some() {
             return Err(DiskError::NotSynced);
@@ -201,7 +204,7 @@ impl Disk {
             self.writer.seal()
         };
         let write = group.map(|group| self.plan_write(group)).transpose();
-        Ok(Sealed {
+        Ok(SealedWrite {
             // The writer has already counted the group, so it can't be sealed again.
             write: self.shared.or_fail(write)?,
             shared: Arc::clone(&self.shared),
@@ -247,21 +250,25 @@ impl Disk {
         })
     }
 
-    /// Whether the disk has room for new work. At `Space::Low` new work must be refused: only the
+    /// Whether the disk has room for new work. At `DiskSpace::Low` new work must be refused: only the
     /// emergency segment is left, for work that has begun, and no further segment could be made. The
     /// disk then tries again by itself, after 1 to 16 s.
     ///
     /// # Errors
     ///
     /// The disk failed, or a file that the server writes to was removed.
-    pub fn space(&mut self) -> Result<Space, DiskError> {
+    pub fn space(&mut self) -> Result<DiskSpace, DiskError> {
         self.check()?;
         if self.names_checked_at.elapsed() >= CHECK_NAMES_EVERY {
             self.names_checked_at = Instant::now();
             self.shared.or_fail(self.check_names())?;
         }
         let is_low = self.spares.are_low();
-        Ok(if is_low { Space::Low } else { Space::Enough })
+        Ok(if is_low {
+            DiskSpace::Low
+        } else {
+            DiskSpace::Enough
+        })
     }
 
     /// Waits for the segment that is being made. Call this before the same process opens the
@@ -279,7 +286,7 @@ impl Disk {
     /// The superblock. `None` while a change has it, and after a failed write.
     pub fn superblock(&self) -> Option<Superblock> {
         let durable = self.shared.superblock();
-        durable.as_ref().map(Durable::superblock).cloned()
+        durable.as_ref().map(DurableSuperblock::superblock).cloned()
     }
 
     /// The counters since the disk was opened.
@@ -288,8 +295,8 @@ impl Disk {
     }
 
     /// A reader for [`Disk::counters`] that works on any thread.
-    pub fn counting(&self) -> Counting {
-        Counting(Arc::clone(&self.shared))
+    pub fn counting(&self) -> CounterReader {
+        CounterReader(Arc::clone(&self.shared))
     }
 
     fn trailing_seal(&mut self) -> Result<Option<WriteGroup>, DiskError> {
@@ -326,7 +333,7 @@ impl Disk {
         if group.segment != self.active.number() {
             let (number, file) = self.spares.take()?;
             assert!(number == group.segment, "segments are used in their order");
-            let next = Active::new(number, file, &self.segments);
+            let next = ActiveSegment::new(number, file, &self.segments);
             previous = Some(std::mem::replace(&mut self.active, next));
         }
         self.shared.set_unsynced(Some(group.clone()));

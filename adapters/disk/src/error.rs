@@ -3,7 +3,7 @@
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use tenure_core::base::ids::{ClusterId, NodeId};
-use tenure_core::wal::damage::Damage;
+use tenure_core::wal::damage::LogDamage;
 use tenure_core::wal::end_marker::LogEnd;
 use tenure_core::wal::recovery::SnapshotMissing;
 use tenure_core::wal::snapshot::SnapshotDamage;
@@ -68,7 +68,7 @@ pub enum DiskError {
         dir: PathBuf,
         /// The place and the kind of the damage.
         #[source]
-        damage: Box<Damage>,
+        damage: Box<LogDamage>,
     },
     /// The log ends before a place up to which it was synced. It is left as it is.
     #[error(
@@ -145,7 +145,7 @@ impl DiskError {
     }
 
     /// For `map_err` after a check of the log in `dir`.
-    pub(crate) fn damaged(dir: &Path) -> impl Fn(Damage) -> Self + Copy {
+    pub(crate) fn damaged(dir: &Path) -> impl Fn(LogDamage) -> Self + Copy {
         move |damage| Self::Damaged {
             dir: dir.to_owned(),
             damage: Box::new(damage),

@@ -17,12 +17,12 @@ const FOLDER_MODE: u32 = 0o700;
 
 /// Creates, writes, syncs, renames and removes files, and reports each step to the trace.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Files {
+pub(crate) struct TracedFs {
     trace: Option<SyncSender<FileEvent>>,
     is_read_only: bool,
 }
 
-impl Files {
+impl TracedFs {
     pub(crate) const fn new(trace: Option<SyncSender<FileEvent>>) -> Self {
         Self {
             trace,

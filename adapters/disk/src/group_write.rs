@@ -1,10 +1,10 @@
 //! A sealed group, on its way to the thread that writes and syncs it.
 
-use crate::active_segment::Active;
+use crate::active_segment::ActiveSegment;
 use crate::directory_lock::DirectoryLock;
 use crate::disk::DiskState;
 use crate::error::DiskError;
-use crate::files::{Files, check_in_place};
+use crate::files::{TracedFs, check_in_place};
 use crate::log_end_file::EndFile;
 use std::sync::Arc;
 use std::time::Instant;
@@ -12,10 +12,10 @@ use tenure_core::base::ids::RecordNo;
 use tenure_core::wal::end_marker::LogEnd;
 use tenure_core::wal::writer::WriteGroup;
 
-/// A closed group. It is durable when [`Sealed::sync`] returns, which may be called on another
+/// A closed group. It is durable when [`SealedWrite::sync`] returns, which may be called on another
 /// thread. Until then no other group can be sealed.
 #[must_use = "a group is durable only once it is synced"]
-pub struct Sealed {
+pub struct SealedWrite {
     pub(crate) shared: Arc<DiskState>,
     pub(crate) write: Option<GroupWrite>,
 }
@@ -23,17 +23,17 @@ pub struct Sealed {
 /// A group, and the files that it goes to.
 pub(crate) struct GroupWrite {
     pub(crate) group: WriteGroup,
-    pub(crate) segment: Active,
+    pub(crate) segment: ActiveSegment,
     /// The segment before, if this group leaves it. Closing it may wait for the disk too.
-    pub(crate) previous: Option<Active>,
+    pub(crate) previous: Option<ActiveSegment>,
     pub(crate) end: LogEnd,
     pub(crate) end_file: Arc<EndFile>,
-    pub(crate) files: Files,
+    pub(crate) files: TracedFs,
     /// Keeps the directory locked, so that no process opens it while the sync can still fail.
     pub(crate) _lock: Arc<DirectoryLock>,
 }
 
-impl Sealed {
+impl SealedWrite {
     /// Whether the group is empty, so that there is nothing to sync.
     pub const fn is_empty(&self) -> bool {
         self.write.is_none()

@@ -14,11 +14,11 @@
 //! segment, and syncs it with one `fdatasync`. A segment is filled with zeros and synced before it is
 //! used, and never changes its length. Replay and catch-up read the log through mappings.
 //!
-//! Calls that wait for the disk belong to values that another thread can run: [`Sealed`],
+//! Calls that wait for the disk belong to values that another thread can run: [`SealedWrite`],
 //! [`SuperblockWriter`], [`LogRead`] and [`Truncation`].
 //!
 //! [`SnapshotFiles`] writes and reads snapshots on another thread, and removes the part of the log that
-//! they replace. [`Opening`] opens all of it at a start.
+//! they replace. [`DiskOpener`] opens all of it at a start.
 //!
 //! After a failed sync every further call is refused. The sync is never repeated: the kernel may
 //! have dropped the pages that it could not write, and would report success.
@@ -43,14 +43,14 @@ mod truncation;
 
 pub use counters::{Counters, DiskUsage};
 pub use directory_lock::DirectoryLock;
-pub use disk::{Counting, Disk, SuperblockWriter};
+pub use disk::{CounterReader, Disk, SuperblockWriter};
 pub use error::DiskError;
 pub use files::{FILE_MODE, create_private_folder};
-pub use group_write::Sealed;
+pub use group_write::SealedWrite;
 pub use log_read::LogRead;
-pub use opening::{DiskOptions, Opening, Owner, StoredLog};
-pub use snapshots::{Kept, SnapshotFiles};
-pub use tenure_core::node::input::Space;
+pub use opening::{DirectoryOwner, DiskOpener, DiskOptions, StoredLog};
+pub use snapshots::{SnapshotFiles, SnapshotOutcome};
+pub use tenure_core::node::input::DiskSpace;
 pub use trace::FileEvent;
 pub use truncation::Truncation;
 

@@ -5,13 +5,13 @@
 //! after the end of a process, and has at least the right segment after a power failure.
 
 use crate::error::DiskError;
-use crate::files::{self, Files};
+use crate::files::{self, TracedFs};
 use std::fs::{self, File};
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use tenure_core::base::ids::{Incarnation, Slot};
-use tenure_core::wal::end_marker::{FILE_BYTES, LogEnd, Reached};
+use tenure_core::wal::end_marker::{EndMarker, FILE_BYTES, LogEnd};
 
 pub(crate) const NAME: &str = "log-end";
 
@@ -20,7 +20,7 @@ pub(crate) const NAME: &str = "log-end";
 pub(crate) struct EndFile {
     file: File,
     path: PathBuf,
-    files: Files,
+    files: TracedFs,
     incarnation: Incarnation,
     is_second_next: AtomicBool,
 }
@@ -28,13 +28,16 @@ pub(crate) struct EndFile {
 impl EndFile {
     /// What the data directory `dir` has reached. `None` without the file, which version 0.1 does
     /// not write.
-    pub(crate) fn read(dir: &Path, incarnation: Incarnation) -> Result<Option<Reached>, DiskError> {
+    pub(crate) fn read(
+        dir: &Path,
+        incarnation: Incarnation,
+    ) -> Result<Option<EndMarker>, DiskError> {
         let path = dir.join(NAME);
         let bytes = match fs::read(&path) {
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
             read => read.map_err(DiskError::io("read", &path))?,
         };
-        match Reached::decode(&bytes) {
+        match EndMarker::decode(&bytes) {
             Some(reached) if reached.incarnation == incarnation => Ok(Some(reached)),
             Some(_) => Err(DiskError::FileForeign(path)),
             None => Err(DiskError::FileDamaged(path)),
@@ -42,7 +45,7 @@ impl EndFile {
     }
 
     /// Opens or creates the file, and records `reached`.
-    pub(crate) fn open(dir: &Path, reached: Reached, files: Files) -> Result<Self, DiskError> {
+    pub(crate) fn open(dir: &Path, reached: EndMarker, files: TracedFs) -> Result<Self, DiskError> {
         let path = dir.join(NAME);
         if !path.exists() {
             let unfinished = path.with_extension("new");
@@ -65,7 +68,7 @@ impl EndFile {
 
     /// Records that the log is durable up to `end`, and a snapshot of slot `snapshot`.
     pub(crate) fn record(&self, end: LogEnd, snapshot: Slot) -> Result<(), DiskError> {
-        let reached = Reached {
+        let reached = EndMarker {
             incarnation: self.incarnation,
             end,
             snapshot,
@@ -88,7 +91,7 @@ impl EndFile {
 /// Checks that the log in `dir`, which ends at `found`, has all that it had `reached`.
 pub(crate) fn check_end(
     dir: &Path,
-    reached: Option<Reached>,
+    reached: Option<EndMarker>,
     found: LogEnd,
 ) -> Result<(), DiskError> {
     match reached.filter(|reached| found < reached.end) {

@@ -6,7 +6,7 @@ use std::fs::File;
 use std::path::PathBuf;
 use tenure_core::base::ids::SegmentNo;
 use tenure_core::entry::Entry;
-use tenure_core::wal::index::{Piece, ReadPlan};
+use tenure_core::wal::index::{LogPiece, ReadPlan};
 use tenure_core::wal::writer::WriteGroup;
 
 /// A planned read of the log. No truncation may begin before it has ended.
@@ -40,7 +40,7 @@ impl LogRead {
         Ok(self.plan.finish())
     }
 
-    fn read(&mut self, piece: &Piece, file: &File) -> Result<(), DiskError> {
+    fn read(&mut self, piece: &LogPiece, file: &File) -> Result<(), DiskError> {
         let (number, end) = (piece.segment, piece.offset + piece.len);
         // That group is the last one of the log, so it is the end of its piece.
         let unsynced = self.unsynced.as_ref();

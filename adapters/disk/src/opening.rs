@@ -1,10 +1,10 @@
 //! Creating and opening a data directory.
 
-use crate::active_segment::Active;
+use crate::active_segment::ActiveSegment;
 use crate::directory_lock::DirectoryLock;
 use crate::disk::{Disk, DiskState};
 use crate::error::DiskError;
-use crate::files::{self, Files, create_private_folder};
+use crate::files::{self, TracedFs, create_private_folder};
 use crate::log_end_file::{self, EndFile, check_end};
 use crate::segments::{Segments, Urgency};
 use crate::snapshots::{self, SnapshotFiles};
@@ -22,11 +22,11 @@ use std::time::{Duration, Instant};
 use tenure_core::base::ids::{ClusterId, Incarnation, NodeId, SegmentNo, SnapshotId};
 use tenure_core::base::level::Level;
 use tenure_core::machine::Machine;
-use tenure_core::replica::record::Recovered;
-use tenure_core::wal::end_marker::Reached;
-use tenure_core::wal::recovery::{Floor, Recovery, Tail, has_only_stray_bytes};
-use tenure_core::wal::superblock::{self, Durable, Superblock};
-use tenure_core::wal::{LogIdentity, Sizes};
+use tenure_core::replica::record::RecoveredState;
+use tenure_core::wal::end_marker::EndMarker;
+use tenure_core::wal::recovery::{LogTail, Recovery, SnapshotFloor, has_only_stray_bytes};
+use tenure_core::wal::superblock::{self, DurableSuperblock, Superblock};
+use tenure_core::wal::{LogIdentity, SegmentSizes};
 
 pub use read_only::StoredLog;
 
@@ -34,14 +34,14 @@ mod read_only;
 
 /// The server to which a data directory belongs.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Owner {
+pub struct DirectoryOwner {
     /// The cluster of the server.
     pub cluster: ClusterId,
     /// The number of the server.
     pub node: NodeId,
 }
 
-impl Owner {
+impl DirectoryOwner {
     /// The identity of one data directory of this server. Each directory has its own `incarnation`.
     pub const fn identity(self, incarnation: Incarnation) -> LogIdentity {
         LogIdentity {
@@ -56,7 +56,7 @@ impl Owner {
 #[derive(Clone, Debug, Default)]
 pub struct DiskOptions {
     /// The sizes of new segments.
-    pub sizes: Sizes,
+    pub sizes: SegmentSizes,
     /// The level that a new superblock stores.
     pub level: Level,
     /// Where to report operations on files. The receiver must read them while the disk is used.
@@ -77,15 +77,15 @@ impl Disk {
     /// # Errors
     ///
     /// The superblock can't be read, is invalid, or is missing beside other data.
-    pub fn owner(dir: &Path) -> Result<Option<Owner>, DiskError> {
+    pub fn owner(dir: &Path) -> Result<Option<DirectoryOwner>, DiskError> {
         match check_formatted(dir) {
             Err(DiskError::NotFormatted(_)) => return Ok(None),
             checked => checked?,
         }
-        let file = SuperblockFile::open(&dir.join(SUPERBLOCK), Files::read_only())?;
+        let file = SuperblockFile::open(&dir.join(SUPERBLOCK), TracedFs::read_only())?;
         let found = file.read(dir, Duration::ZERO)?;
         let LogIdentity { cluster, node, .. } = found.superblock().identity;
-        Ok(Some(Owner { cluster, node }))
+        Ok(Some(DirectoryOwner { cluster, node }))
     }
 
     /// Creates a data directory with an empty log. `incarnation` was drawn for it at random. The
@@ -116,7 +116,7 @@ impl Disk {
         state: Option<&mut Machine>,
         options: &DiskOptions,
     ) -> Result<(), DiskError> {
-        let files = Files::new(options.trace.clone());
+        let files = TracedFs::new(options.trace.clone());
         let segments = Segments::of(dir, files.clone());
         for folder in [dir, segments.folder()] {
             create_private_folder(folder).map_err(DiskError::io("made", folder))?;
@@ -152,7 +152,7 @@ impl Disk {
     }
 
     /// Opens a data directory, and reads its newest snapshot without using it. To restore the state
-    /// see [`Opening`].
+    /// see [`DiskOpener`].
     ///
     /// # Errors
     ///
@@ -160,10 +160,10 @@ impl Disk {
     /// but the superblock. Or a system call failed.
     pub fn open(
         dir: &Path,
-        owner: Owner,
+        owner: DirectoryOwner,
         options: DiskOptions,
-    ) -> Result<(Self, Recovered), DiskError> {
-        let mut opening = Opening::begin(dir, owner, options)?;
+    ) -> Result<(Self, RecoveredState), DiskError> {
+        let mut opening = DiskOpener::begin(dir, owner, options)?;
         opening.read_snapshot(|_| Ok(()))?;
         let (disk, _, recovered) = opening.finish()?;
         Ok((disk, recovered))
@@ -172,38 +172,42 @@ impl Disk {
 
 /// A data directory that is being opened. The caller restores its state from the chunks of the
 /// newest snapshot. The log above the snapshot is read afterwards, or at the same time.
-pub struct Opening {
+pub struct DiskOpener {
     dir: PathBuf,
     lock: Arc<DirectoryLock>,
     options: DiskOptions,
     segments: Segments,
     file: SuperblockFile,
-    superblock: Durable,
+    superblock: DurableSuperblock,
     /// What an earlier start has left in the directory at least, if that is known.
-    reached: Option<Reached>,
+    reached: Option<EndMarker>,
     shared: Arc<DiskState>,
     keeper: SnapshotFiles,
     newest: Option<SnapshotId>,
     /// The log above the newest snapshot, if it was already read.
-    log: Option<Result<ReadLog, DiskError>>,
+    log: Option<Result<RecoveredLog, DiskError>>,
 }
 
 /// A log that was read to its end.
-struct ReadLog {
-    tail: Tail,
+struct RecoveredLog {
+    tail: LogTail,
     /// Segments that count as empty, although the disk has changed a few of their bytes.
     to_erase: Vec<SegmentNo>,
 }
 
-impl Opening {
+impl DiskOpener {
     /// Locks the directory, and begins a new boot.
     ///
     /// # Errors
     ///
     /// The directory is in use, belongs to another server, or has no valid superblock; or a system
     /// call failed.
-    pub fn begin(dir: &Path, owner: Owner, options: DiskOptions) -> Result<Self, DiskError> {
-        let files = Files::new(options.trace.clone());
+    pub fn begin(
+        dir: &Path,
+        owner: DirectoryOwner,
+        options: DiskOptions,
+    ) -> Result<Self, DiskError> {
+        let files = TracedFs::new(options.trace.clone());
         let segments = Segments::of(dir, files.clone());
         check_formatted(dir)?;
         let lock = Arc::new(DirectoryLock::take(dir)?);
@@ -248,7 +252,7 @@ impl Opening {
     }
 
     /// Runs `restore`, which reads the newest snapshot, while another thread checks the log above
-    /// it. With much state each takes about as long. Only [`Opening::finish`] uses the log, after
+    /// it. With much state each takes about as long. Only [`DiskOpener::finish`] uses the log, after
     /// it has checked that the snapshot was read to its end.
     pub fn beside_log<T>(&mut self, restore: impl FnOnce(&mut Self) -> T) -> T {
         let Ok(recovery) = self.recovery_above(self.newest) else {
@@ -273,7 +277,7 @@ impl Opening {
         let slot = |id: Option<SnapshotId>| id.map(|id| id.slot).unwrap_or_default();
         let stored = self.reached.map(|reached| reached.snapshot);
         let named = slot(self.newest).max(stored.unwrap_or_default());
-        let floor = Floor::of(superblock, slot(whole), named);
+        let floor = SnapshotFloor::of(superblock, slot(whole), named);
         let floor =
             floor.map_err(|missing| DiskError::SnapshotMissing(self.dir.clone(), missing))?;
         Ok(Recovery::new(superblock, self.options.sizes, floor))
@@ -313,21 +317,21 @@ impl Opening {
     /// # Errors
     ///
     /// The log begins above the snapshot, is damaged, or has lost its end; or a system call failed.
-    pub fn finish(mut self) -> Result<(Disk, SnapshotFiles, Recovered), DiskError> {
+    pub fn finish(mut self) -> Result<(Disk, SnapshotFiles, RecoveredState), DiskError> {
         let log = self.read_log()?;
         check_end(&self.dir, self.reached, log.tail.end())?;
         let first = self.superblock().first_segment;
         let found = settle(&self.segments, &log, first, self.options.sizes)?;
-        let reached = Reached {
+        let reached = EndMarker {
             incarnation: self.superblock().identity.incarnation,
             end: log.tail.end(),
             snapshot: self.shared.newest_snapshot(),
         };
-        let files = Files::new(self.options.trace);
+        let files = TracedFs::new(self.options.trace);
         let end_file = EndFile::open(&self.dir, reached, files.clone())?;
         let (recovered, writer) = log.tail.done();
         let number = writer.segment();
-        let active = Active::new(number, self.segments.open(number)?, &self.segments);
+        let active = ActiveSegment::new(number, self.segments.open(number)?, &self.segments);
         let (segments, sizes) = (self.segments.clone(), self.options.sizes);
         let spares = Spares::new(segments, sizes, number.next(), found, self.shared.clone());
         *self.shared.superblock() = Some(self.superblock);
@@ -349,8 +353,8 @@ impl Opening {
         Ok((disk, self.keeper, recovered))
     }
 
-    /// Reads the log above the snapshot that was read, unless [`Opening::beside_log`] has.
-    fn read_log(&mut self) -> Result<ReadLog, DiskError> {
+    /// Reads the log above the snapshot that was read, unless [`DiskOpener::beside_log`] has.
+    fn read_log(&mut self) -> Result<RecoveredLog, DiskError> {
         let whole = self.newest.filter(|id| self.keeper.is_whole(*id));
         // Fails if no snapshot covers the removed part of the log, even if the log was read.
         let recovery = self.recovery_above(whole)?;
@@ -368,7 +372,7 @@ fn check_formatted(dir: &Path) -> Result<(), DiskError> {
     if exists.map_err(DiskError::io("read", dir))? {
         return Ok(());
     }
-    let segments = Segments::of(dir, Files::read_only());
+    let segments = Segments::of(dir, TracedFs::read_only());
     let snapshots = dir.join(snapshots::FOLDER);
     let has_data = dir.join(log_end_file::NAME).exists()
         || (segments.folder().is_dir() && !segments.list()?.is_empty())
@@ -380,7 +384,7 @@ fn check_formatted(dir: &Path) -> Result<(), DiskError> {
 }
 
 /// Checks that the directory belongs to this server.
-fn check_owner(dir: &Path, owner: Owner, found: LogIdentity) -> Result<(), DiskError> {
+fn check_owner(dir: &Path, owner: DirectoryOwner, found: LogIdentity) -> Result<(), DiskError> {
     if found.cluster != owner.cluster {
         return Err(DiskError::OtherCluster {
             dir: dir.to_owned(),
@@ -404,7 +408,7 @@ fn recover(
     segments: &Segments,
     superblock: &Superblock,
     mut recovery: Recovery,
-) -> Result<ReadLog, DiskError> {
+) -> Result<RecoveredLog, DiskError> {
     let damaged = DiskError::damaged(dir);
     let mut to_erase = Vec::new();
     for number in segments.list()? {
@@ -422,16 +426,16 @@ fn recover(
         recovery.segment(number, bytes).map_err(damaged)?;
     }
     let tail = recovery.finish().map_err(damaged)?;
-    Ok(ReadLog { tail, to_erase })
+    Ok(RecoveredLog { tail, to_erase })
 }
 
 /// Makes the end of the log safe, and removes segments that an interrupted truncation left before
 /// its beginning. Returns the usable spare segments after its end.
 fn settle(
     segments: &Segments,
-    ReadLog { tail, to_erase }: &ReadLog,
+    RecoveredLog { tail, to_erase }: &RecoveredLog,
     first: SegmentNo,
-    sizes: Sizes,
+    sizes: SegmentSizes,
 ) -> Result<Vec<(SegmentNo, File)>, DiskError> {
     segments.settle_names()?;
     for number in to_erase {

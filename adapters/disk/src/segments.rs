@@ -5,7 +5,7 @@
 
 use crate::counters::free_in;
 use crate::error::DiskError;
-use crate::files::{self, Files, advise};
+use crate::files::{self, TracedFs, advise};
 use crate::mmap::Mapping;
 use rustix::fs::Advice;
 use std::fs::{self, File};
@@ -53,11 +53,11 @@ impl Urgency {
 #[derive(Clone, Debug)]
 pub(crate) struct Segments {
     folder: PathBuf,
-    files: Files,
+    files: TracedFs,
 }
 
 impl Segments {
-    pub(crate) fn of(dir: &Path, files: Files) -> Self {
+    pub(crate) fn of(dir: &Path, files: TracedFs) -> Self {
         Self {
             folder: dir.join(FOLDER),
             files,

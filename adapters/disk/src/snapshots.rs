@@ -2,7 +2,7 @@
 //! long, so all run on a separate thread.
 //!
 //! A snapshot is written to `tmp/`, synced and renamed into `snap/`, and then the folder is synced.
-//! So a snapshot in `snap/` is whole, and stays after [`Kept::Durable`]. No list of snapshots is
+//! So a snapshot in `snap/` is whole, and stays after [`SnapshotOutcome::Durable`]. No list of snapshots is
 //! needed: the highest name is the newest.
 //!
 //! A start never falls back to an older snapshot. The newest may come from a peer and cover slots
@@ -11,7 +11,7 @@
 use crate::directory_lock::DirectoryLock;
 use crate::disk::DiskState;
 use crate::error::DiskError;
-use crate::files::{self, Files, advise, create_private_folder};
+use crate::files::{self, TracedFs, advise, create_private_folder};
 use crate::truncation::Truncation;
 use bytes::Bytes;
 use rustix::fs::Advice;
@@ -23,7 +23,9 @@ use std::sync::Arc;
 use std::time::Instant;
 use tenure_core::base::ids::{ClusterId, Slot, SnapshotId};
 use tenure_core::machine::Machine;
-use tenure_core::wal::snapshot::{Contents, END_BYTES, Encoder, SnapshotReader, chunks_at_end};
+use tenure_core::wal::snapshot::{
+    ChunkIndex, END_BYTES, SnapshotEncoder, SnapshotReader, chunks_at_end,
+};
 
 /// The folder of the snapshots in a data directory.
 pub(crate) const FOLDER: &str = "snap";
@@ -37,7 +39,7 @@ const SYNC_EVERY: u64 = 1 << 20;
 
 /// The result of writing a snapshot.
 #[derive(Debug)]
-pub enum Kept {
+pub enum SnapshotOutcome {
     /// The snapshot is durable, under its name.
     Durable,
     /// There is no room for the snapshot, or some of its chunks are missing. Nothing of it is left.
@@ -50,13 +52,13 @@ pub struct SnapshotFiles {
     cluster: ClusterId,
     folder: PathBuf,
     unfinished: PathBuf,
-    files: Files,
+    files: TracedFs,
     shared: Arc<DiskState>,
     writing: Option<UnfinishedSnapshot>,
     /// Why the last snapshot was given up.
     given_up: Option<String>,
     /// The snapshots that this process has written, or read to their end.
-    whole: BTreeMap<SnapshotId, Contents>,
+    whole: BTreeMap<SnapshotId, ChunkIndex>,
     damaged: BTreeSet<SnapshotId>,
     /// Segments that the superblock does not name any more.
     let_go: Vec<PathBuf>,
@@ -69,7 +71,7 @@ pub struct SnapshotFiles {
 struct UnfinishedSnapshot {
     path: PathBuf,
     file: File,
-    encoder: Encoder,
+    encoder: SnapshotEncoder,
     at: u64,
     synced: u64,
 }
@@ -80,7 +82,7 @@ impl SnapshotFiles {
     pub(crate) fn open(
         dir: &Path,
         cluster: ClusterId,
-        files: Files,
+        files: TracedFs,
         shared: Arc<DiskState>,
         lock: Arc<DirectoryLock>,
     ) -> Result<Self, DiskError> {
@@ -99,7 +101,7 @@ impl SnapshotFiles {
     pub(crate) fn of(
         dir: &Path,
         cluster: ClusterId,
-        files: Files,
+        files: TracedFs,
         shared: Arc<DiskState>,
         lock: Arc<DirectoryLock>,
     ) -> Self {
@@ -186,25 +188,25 @@ impl SnapshotFiles {
         id: SnapshotId,
         chunks: u32,
         keep: &[SnapshotId],
-    ) -> Result<Kept, DiskError> {
+    ) -> Result<SnapshotOutcome, DiskError> {
         self.shared.check()?;
         self.shared.keeps(None);
         let Some(writing) = self.writing.take() else {
             let why = self.given_up.take();
             let why = why.unwrap_or_else(|| format!("snapshot {id} was never started"));
-            return Ok(Kept::GivenUp(why));
+            return Ok(SnapshotOutcome::GivenUp(why));
         };
         let (slot, found) = (writing.encoder.slot(), writing.encoder.next_chunk());
         if (slot, found) != (id.slot, chunks) {
             let why =
                 format!("snapshot {id} has {chunks} chunks, but {found} of slot {slot} arrived");
             self.abandon(Some((slot, why.clone())))?;
-            return Ok(Kept::GivenUp(why));
+            return Ok(SnapshotOutcome::GivenUp(why));
         }
         let contents = match self.finish(writing, id) {
             Err(error) if error.is_full() => {
                 self.no_room(slot, &error)?;
-                return Ok(Kept::GivenUp(error.to_string()));
+                return Ok(SnapshotOutcome::GivenUp(error.to_string()));
             }
             finished => self.shared.or_fail(finished)?,
         };
@@ -212,7 +214,9 @@ impl SnapshotFiles {
         self.whole.insert(id, contents);
         self.shared.snapshot_is_durable(id.slot);
         let pruned = self.prune(KEPT, keep);
-        self.shared.or_fail(pruned).map(|()| Kept::Durable)
+        self.shared
+            .or_fail(pruned)
+            .map(|()| SnapshotOutcome::Durable)
     }
 
     /// Makes a snapshot of `state` the only one, in a directory that is being created. Snapshots that
@@ -225,8 +229,8 @@ impl SnapshotFiles {
         let slot = state.applied();
         let (id, chunks) = state.write_snapshot(|index, bytes| self.chunk(slot, index, bytes))?;
         match self.done(id, chunks, &[])? {
-            Kept::Durable => Ok(()),
-            Kept::GivenUp(why) => Err(DiskError::SnapshotRefused(self.path(id), why)),
+            SnapshotOutcome::Durable => Ok(()),
+            SnapshotOutcome::GivenUp(why) => Err(DiskError::SnapshotRefused(self.path(id), why)),
         }
     }
 
@@ -354,7 +358,7 @@ impl SnapshotFiles {
         }
         let path = self.unfinished.join(format!("{slot}.snap"));
         let file = self.files.create(&path)?;
-        let (encoder, header) = Encoder::begin(self.cluster, slot);
+        let (encoder, header) = SnapshotEncoder::begin(self.cluster, slot);
         let mut writing = UnfinishedSnapshot {
             path,
             file,
@@ -395,7 +399,7 @@ impl SnapshotFiles {
     }
 
     /// Makes the file durable, then renames it, then syncs the folder.
-    fn finish(&self, writing: UnfinishedSnapshot, id: SnapshotId) -> Result<Contents, DiskError> {
+    fn finish(&self, writing: UnfinishedSnapshot, id: SnapshotId) -> Result<ChunkIndex, DiskError> {
         let place = (&writing.file, &*writing.path);
         let (end, contents) = writing.encoder.finish(id.hash);
         self.files.write(place, writing.at, &end)?;
@@ -443,7 +447,7 @@ impl SnapshotFiles {
         &self,
         id: SnapshotId,
         take: &mut dyn FnMut(&[u8]) -> Result<(), String>,
-    ) -> Result<Contents, DiskError> {
+    ) -> Result<ChunkIndex, DiskError> {
         let path = self.path(id);
         let io = || DiskError::io("read", &path);
         let file = File::open(&path).map_err(io())?;

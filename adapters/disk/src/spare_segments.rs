@@ -19,7 +19,7 @@ use std::sync::mpsc::{Receiver, TryRecvError, sync_channel};
 use std::time::{Duration, Instant};
 use std::{io, thread};
 use tenure_core::base::ids::SegmentNo;
-use tenure_core::wal::Sizes;
+use tenure_core::wal::SegmentSizes;
 
 /// How many segments are kept in advance, including the emergency segment.
 pub(crate) const AHEAD: usize = 3;
@@ -28,11 +28,11 @@ pub(crate) const AHEAD: usize = 3;
 const AGAIN: Duration = Duration::from_secs(1);
 const AGAIN_MAX: Duration = Duration::from_secs(16);
 
-type Made = Result<File, (DiskError, Cost)>;
+type CreateResult = Result<File, (DiskError, FailureCost)>;
 
 /// What a failed attempt took from other programs for a while.
 #[derive(Clone, Copy, Debug)]
-enum Cost {
+enum FailureCost {
     Nothing,
     Zeros,
 }
@@ -40,11 +40,11 @@ enum Cost {
 /// The segments that are made in advance.
 pub(crate) struct Spares {
     segments: Segments,
-    sizes: Sizes,
+    sizes: SegmentSizes,
     /// The number of the segment after the ready ones.
     next: SegmentNo,
     ready: VecDeque<(SegmentNo, File)>,
-    making: Option<Receiver<Made>>,
+    making: Option<Receiver<CreateResult>>,
     /// That of the segment which is being made.
     urgency: Urgency,
     /// The last failed attempt to make a segment.
@@ -63,7 +63,7 @@ impl Spares {
     /// Begins with the segments that a start found, in a row. The first one has the number `first`.
     pub(crate) fn new(
         segments: Segments,
-        sizes: Sizes,
+        sizes: SegmentSizes,
         first: SegmentNo,
         found: Vec<(SegmentNo, File)>,
         shared: Arc<DiskState>,
@@ -168,7 +168,7 @@ impl Spares {
         }
     }
 
-    fn made(&mut self, made: Made) {
+    fn made(&mut self, made: CreateResult) {
         self.making = None;
         match made {
             Ok(file) => {
@@ -181,11 +181,11 @@ impl Spares {
     }
 
     /// If zeros were written in vain, they took space from other programs. So the pause grows.
-    fn failure(&self, error: DiskError, cost: Cost) -> SpareRetry {
+    fn failure(&self, error: DiskError, cost: FailureCost) -> SpareRetry {
         let before = self.failed.as_ref().map_or(AGAIN, |failed| failed.wait);
         let wait = match cost {
-            Cost::Nothing => AGAIN,
-            Cost::Zeros => (before * 2).min(AGAIN_MAX),
+            FailureCost::Nothing => AGAIN,
+            FailureCost::Zeros => (before * 2).min(AGAIN_MAX),
         };
         let at = Instant::now();
         SpareRetry { error, at, wait }
@@ -223,24 +223,24 @@ impl Spares {
             Ok(_detached) => self.making = Some(made),
             Err(error) => {
                 let error = DiskError::io("started for", &path)(error);
-                self.made(Err((error, Cost::Nothing)));
+                self.made(Err((error, FailureCost::Nothing)));
             }
         }
     }
 }
 
-fn make(segments: &Segments, number: SegmentNo, bytes: u64, urgency: &Urgency) -> Made {
+fn make(segments: &Segments, number: SegmentNo, bytes: u64, urgency: &Urgency) -> CreateResult {
     if !segments.may_hold(bytes) {
-        return Err((no_room(segments.path(number), bytes), Cost::Nothing));
+        return Err((no_room(segments.path(number), bytes), FailureCost::Nothing));
     }
     let made = segments.make(number, bytes, urgency);
-    made.map_err(|error| (error, Cost::Zeros))
+    made.map_err(|error| (error, FailureCost::Zeros))
 }
 
-fn gone() -> (DiskError, Cost) {
+fn gone() -> (DiskError, FailureCost) {
     let error = io::Error::other("the thread that creates segments has ended");
     let error = DiskError::io("made", std::path::Path::new("the next segment"))(error);
-    (error, Cost::Nothing)
+    (error, FailureCost::Nothing)
 }
 
 fn no_room(path: PathBuf, bytes: u64) -> DiskError {

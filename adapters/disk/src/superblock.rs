@@ -1,14 +1,14 @@
 //! The file of the superblock.
 
 use crate::error::DiskError;
-use crate::files::{self, Files};
+use crate::files::{self, TracedFs};
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tenure_core::wal::superblock::{
-    COPIES, COPY_BYTES, COPY_STRIDE, Durable, FILE_BYTES, Pending, open,
+    COPIES, COPY_BYTES, COPY_STRIDE, DurableSuperblock, FILE_BYTES, PendingSuperblock, open,
 };
 
 /// The file with the four copies of the superblock.
@@ -16,12 +16,16 @@ use tenure_core::wal::superblock::{
 pub(crate) struct SuperblockFile {
     file: File,
     path: PathBuf,
-    files: Files,
+    files: TracedFs,
 }
 
 impl SuperblockFile {
     /// Makes the file at `path`, a temporary name that a start ignores.
-    pub(crate) fn make(path: &Path, first: Pending, files: Files) -> Result<(), DiskError> {
+    pub(crate) fn make(
+        path: &Path,
+        first: PendingSuperblock,
+        files: TracedFs,
+    ) -> Result<(), DiskError> {
         let file = files.create(path)?;
         let zeros = vec![0; COPY_BYTES];
         let len = u64::try_from(COPY_BYTES).unwrap_or(u64::MAX);
@@ -33,14 +37,18 @@ impl SuperblockFile {
         Self { file, path, files }.write(first).map(drop)
     }
 
-    pub(crate) fn open(path: &Path, files: Files) -> Result<Self, DiskError> {
+    pub(crate) fn open(path: &Path, files: TracedFs) -> Result<Self, DiskError> {
         let (file, path) = (files.open(path)?, path.to_owned());
         Ok(Self { file, path, files })
     }
 
     /// Reads the copies. Returns the superblock that must be written before the server sends
     /// anything. `since_1970` is the time of this start, and errors name `dir`.
-    pub(crate) fn read(&self, dir: &Path, since_1970: Duration) -> Result<Pending, DiskError> {
+    pub(crate) fn read(
+        &self,
+        dir: &Path,
+        since_1970: Duration,
+    ) -> Result<PendingSuperblock, DiskError> {
         let mut copies: [Vec<u8>; COPIES] = Default::default();
         for (copy, at) in copies
             .iter_mut()
@@ -63,7 +71,7 @@ impl SuperblockFile {
     }
 
     /// Writes a change to one copy after the other, and syncs each before the next.
-    pub(crate) fn write(&self, pending: Pending) -> Result<Durable, DiskError> {
+    pub(crate) fn write(&self, pending: PendingSuperblock) -> Result<DurableSuperblock, DiskError> {
         for write in pending.writes() {
             let place = (&self.file, &*self.path);
             self.files.write(place, write.offset, &write.bytes)?;

@@ -7,7 +7,7 @@ use crate::superblock::SuperblockFile;
 use std::path::PathBuf;
 use std::sync::Arc;
 use tenure_core::base::ids::{SegmentNo, Slot, SnapshotId};
-use tenure_core::wal::superblock::Durable;
+use tenure_core::wal::superblock::DurableSuperblock;
 
 /// A truncation of the log, on its way to the thread that runs it and back. It carries the
 /// superblock, so that at most one change of the superblock is in flight (rule 4).
@@ -15,7 +15,7 @@ use tenure_core::wal::superblock::Durable;
 #[must_use = "the superblock comes back only by `Disk::end_truncate`"]
 pub struct Truncation {
     file: Arc<SuperblockFile>,
-    superblock: Option<Durable>,
+    superblock: Option<DurableSuperblock>,
     segments: Segments,
     first: SegmentNo,
     snapshot: Slot,
@@ -60,7 +60,7 @@ impl Disk {
             "what goes from the log stands in a durable snapshot of this server (rule 5)"
         );
         let first = self.writer.first_needed(upto);
-        let removes = |durable: &mut Durable| {
+        let removes = |durable: &mut DurableSuperblock| {
             let now = durable.superblock();
             first >= now.first_segment
                 && snapshot.slot >= now.snapshot

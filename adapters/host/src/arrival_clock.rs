@@ -18,13 +18,13 @@ const DRAIN_TICKS: usize = 4;
 
 /// The clock for the requests that one thread reads from its connections.
 #[derive(Clone)]
-pub struct ArrivalClock(Arc<Mutex<Ticks>>);
+pub struct ArrivalClock(Arc<Mutex<PauseDetector>>);
 
 impl ArrivalClock {
     /// Starts a task on the current thread that detects its pauses, until the clock is dropped.
     #[must_use]
     pub fn start() -> Self {
-        let ticks = Arc::new(Mutex::new(Ticks::new(clock::now())));
+        let ticks = Arc::new(Mutex::new(PauseDetector::new(clock::now())));
         drop(spawn(keep_ticking(Arc::downgrade(&ticks))));
         Self(ticks)
     }
@@ -36,7 +36,7 @@ impl ArrivalClock {
     }
 }
 
-async fn keep_ticking(ticks: Weak<Mutex<Ticks>>) {
+async fn keep_ticking(ticks: Weak<Mutex<PauseDetector>>) {
     loop {
         clock::sleep(TICK).await;
         let Some(ticks) = ticks.upgrade() else {
@@ -46,13 +46,13 @@ async fn keep_ticking(ticks: Weak<Mutex<Ticks>>) {
     }
 }
 
-struct Ticks {
+struct PauseDetector {
     last: HostTime,
     /// The times between the latest ticks.
     gaps: [Duration; DRAIN_TICKS],
 }
 
-impl Ticks {
+impl PauseDetector {
     const fn new(now: HostTime) -> Self {
         Self {
             last: now,

@@ -11,12 +11,12 @@ use tenure_core::node::input::{Input, Request};
 #[derive(Default)]
 pub(crate) struct Backlog {
     order: FairQueue<Tag>,
-    requests: BTreeMap<Tag, Waiting>,
+    requests: BTreeMap<Tag, BackloggedRequest>,
     /// The connections that have ended, and still have requests here.
     closed: BTreeSet<u64>,
 }
 
-struct Waiting {
+struct BackloggedRequest {
     request: Box<Request>,
     /// Set when the caller is gone: whether it returns.
     returns: Option<bool>,
@@ -34,7 +34,8 @@ impl Backlog {
     pub(crate) fn push(&mut self, tag: Tag, request: Box<Request>) {
         self.order.push(request.lane(), tag);
         let returns = None;
-        self.requests.insert(tag, Waiting { request, returns });
+        self.requests
+            .insert(tag, BackloggedRequest { request, returns });
     }
 
     /// Keeps the news that a caller is gone, if its request is here. Returns whether it is.
@@ -53,7 +54,7 @@ impl Backlog {
         while room > 0
             && let Some(tag) = self.order.pop()
         {
-            let Some(Waiting { request, returns }) = self.requests.remove(&tag) else {
+            let Some(BackloggedRequest { request, returns }) = self.requests.remove(&tag) else {
                 continue;
             };
             let conn = tag.conn;

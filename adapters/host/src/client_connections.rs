@@ -1,19 +1,19 @@
 //! The connections of callers, and their open requests.
 
-use crate::metrics::Requests;
+use crate::metrics::RequestMetrics;
 use crate::node_sender::Replies;
 use prometheus::Histogram;
 use std::collections::BTreeMap;
 use tenure_core::base::ids::{Tag, ZoneId};
 use tenure_core::base::time::HostTime;
 use tenure_core::collections::sequence_map::SequenceMap;
-use tenure_core::node::input::{Ask, Input, Request};
+use tenure_core::node::input::{ClientRequest, Input, Request};
 use tenure_core::node::output::Reply;
 use tenure_core::protocol::answer::Answer;
 
 /// All connections of callers.
 pub(crate) struct Connections {
-    pub(crate) metrics: Requests,
+    pub(crate) metrics: RequestMetrics,
     open: BTreeMap<u64, Connection>,
     /// The connections with replies that were not flushed.
     touched: Vec<u64>,
@@ -41,7 +41,7 @@ struct TimedRequest {
 }
 
 impl Connections {
-    pub(crate) const fn new(metrics: Requests) -> Self {
+    pub(crate) const fn new(metrics: RequestMetrics) -> Self {
         Self {
             metrics,
             open: BTreeMap::new(),
@@ -68,7 +68,7 @@ impl Connections {
             since: now,
             measured: self.metrics.of(ask).clone(),
             zone: request.zone,
-            may_take_long: matches!(ask, Ask::Watch(_)),
+            may_take_long: matches!(ask, ClientRequest::Watch(_)),
             leaves: false,
         };
         let caller = self.open.get_mut(&tag.conn);

@@ -5,14 +5,14 @@ use std::io;
 use std::pin::Pin;
 use std::sync::mpsc;
 use std::task::{Context, Poll, Waker, ready};
-use tenure_rt::standby::{self, Call};
+use tenure_rt::standby::{self, BlockingCall};
 use tenure_rt::sync::oneshot;
 
-type Running<T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send>>;
+type RunningJob<T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send>>;
 
 /// Where a job runs.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Place {
+pub(crate) enum JobThread {
     /// On the caller's thread, at once. For simulated disks.
     Inline,
     /// On the caller's thread, while a standby thread is ready to replace it. Otherwise on the disk
@@ -25,8 +25,8 @@ pub(crate) enum Place {
 /// Runs one job at a time. The thread starts with the first job that needs it.
 pub(crate) struct DiskThread<T> {
     name: &'static str,
-    calls: Option<mpsc::SyncSender<Call>>,
-    running: Option<Running<T>>,
+    calls: Option<mpsc::SyncSender<BlockingCall>>,
+    running: Option<RunningJob<T>>,
     /// The result of the last job, until it is taken.
     done: Option<io::Result<T>>,
 }
@@ -49,21 +49,21 @@ impl<T: Send + 'static> DiskThread<T> {
     /// Begins `job`. [`DiskThread::take_done`] has the result later.
     pub(crate) fn begin(
         &mut self,
-        place: Place,
+        place: JobThread,
         job: impl FnOnce() -> io::Result<T> + Send + 'static,
     ) -> io::Result<()> {
         let (tell, told) = oneshot::channel();
         let name = self.name;
         self.expect(async move { told.await.unwrap_or_else(|_| Err(gone(name))) });
         // The receiver is gone when the server stops.
-        let call: Call = Box::new(move || drop(tell.send(job())));
+        let call: BlockingCall = Box::new(move || drop(tell.send(job())));
         match place {
-            Place::Inline => {
+            JobThread::Inline => {
                 call();
                 Ok(())
             }
-            Place::Covered => standby::submit(call).or_else(|call| self.send(call)),
-            Place::Thread => self.send(call),
+            JobThread::Covered => standby::submit(call).or_else(|call| self.send(call)),
+            JobThread::Thread => self.send(call),
         }
     }
 
@@ -97,7 +97,7 @@ impl<T: Send + 'static> DiskThread<T> {
         Poll::Ready(())
     }
 
-    fn send(&mut self, call: Call) -> io::Result<()> {
+    fn send(&mut self, call: BlockingCall) -> io::Result<()> {
         let name = self.name;
         let calls = match &self.calls {
             Some(calls) => calls,
@@ -111,8 +111,8 @@ fn gone(name: &str) -> io::Error {
     io::Error::other(format!("the thread {name} has ended"))
 }
 
-fn start_thread(name: &str) -> io::Result<mpsc::SyncSender<Call>> {
-    let (sender, calls) = mpsc::sync_channel::<Call>(1);
+fn start_thread(name: &str) -> io::Result<mpsc::SyncSender<BlockingCall>> {
+    let (sender, calls) = mpsc::sync_channel::<BlockingCall>(1);
     let thread = std::thread::Builder::new().name(name.to_owned());
     thread.spawn(move || calls.into_iter().for_each(|call| call()))?;
     Ok(sender)

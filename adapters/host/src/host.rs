@@ -2,10 +2,10 @@
 
 use crate::backlog::Backlog;
 use crate::client_connections::Connections;
-use crate::disk_thread::{DiskThread, Place};
+use crate::disk_thread::{DiskThread, JobThread};
 use crate::log::Log;
-use crate::metrics::{Metrics, OfNode};
-use crate::node_sender::{Age, FromCaller, FromPeer, Inbox};
+use crate::metrics::{Metrics, NodeMetrics};
+use crate::node_sender::{AgeCounts, CallerEvent, Inbox, PeerEvent};
 use crate::peers::Peers;
 use crate::published_config::Publisher;
 use crate::snapshot_thread::{JobResult, SnapshotJob, SnapshotThread};
@@ -18,17 +18,17 @@ use tenure_core::base::level::Level;
 use tenure_core::base::time::HostTime;
 use tenure_core::config::Membership;
 use tenure_core::entry::Entry;
-use tenure_core::machine::OlderCount;
-use tenure_core::node::input::{Input, Space};
-use tenure_core::node::output::{Halt, Output};
-use tenure_core::node::{Node, View};
+use tenure_core::machine::OldTokenCount;
+use tenure_core::node::input::{DiskSpace, Input};
+use tenure_core::node::output::{HaltReason, Output};
+use tenure_core::node::{Node, NodeView};
 use tenure_core::replica::record::Record;
 use tenure_rt::clock::{self, Alarm};
 use tenure_rt::sync::{oneshot, watch};
 use tenure_rt::{select, standby, yield_now};
 
-use api_key_expiry::ApiKeys;
-use audit::Audit;
+use api_key_expiry::KeyExpiryWarnings;
+use audit::AuditLog;
 use wal::SuperblockChange;
 
 mod api_key_expiry;
@@ -47,18 +47,18 @@ const LEAVE_PATIENCE: Duration = Duration::from_secs(1);
 const FLUSH_PAUSE: Duration = Duration::from_millis(5);
 
 /// The interface of the core's node, as the loop uses it.
-pub trait Steps: Send + 'static {
+pub trait NodeInterface: Send + 'static {
     /// `Node::step`.
     fn step(&mut self, now: HostTime, input: Input, out: &mut Vec<Output>);
     /// `Node::wake_at`.
     fn wake_at(&self) -> Option<HostTime>;
     /// `Node::view`, for metrics. A node without a view is not measured.
-    fn view(&self) -> Option<View<'_>> {
+    fn view(&self) -> Option<NodeView<'_>> {
         None
     }
 }
 
-impl Steps for Node {
+impl NodeInterface for Node {
     fn step(&mut self, now: HostTime, input: Input, out: &mut Vec<Output>) {
         Self::step(self, now, input, out);
     }
@@ -67,7 +67,7 @@ impl Steps for Node {
         Self::wake_at(self)
     }
 
-    fn view(&self) -> Option<View<'_>> {
+    fn view(&self) -> Option<NodeView<'_>> {
         Some(Self::view(self))
     }
 }
@@ -77,7 +77,7 @@ impl Steps for Node {
 pub enum HostError {
     /// The node stopped, because going on could break a promise.
     #[error("stopped, because continuing could violate a guarantee: {0}")]
-    Halt(#[from] Halt),
+    Halt(#[from] HaltReason),
     /// A listener or a connection found that this server can't serve.
     #[error("stopped, because this server can't serve: {0}")]
     Failed(String),
@@ -135,10 +135,10 @@ pub struct Host<N, L: Log, P> {
     superblock: DiskThread<SuperblockChange>,
     /// Its result is the first slot, and the entries from there on.
     loader: DiskThread<(Slot, Vec<Entry>)>,
-    place_of_jobs: Place,
-    metrics: OfNode,
-    audit: Audit,
-    api_keys: ApiKeys,
+    place_of_jobs: JobThread,
+    metrics: NodeMetrics,
+    audit: AuditLog,
+    api_keys: KeyExpiryWarnings,
     /// Publishes the shared configuration to the connections.
     publisher: Option<Publisher>,
     /// The inputs for the next step.
@@ -168,7 +168,7 @@ pub struct Host<N, L: Log, P> {
     /// An event of the snapshot thread that ended a wait.
     event: Option<JobResult<L::Truncation>>,
     /// The space on the disk, as last reported to the node.
-    space: Space,
+    space: DiskSpace,
     /// Wakes the loop at the earliest of its deadlines.
     alarm: Alarm,
     status: watch::Sender<Status>,
@@ -179,14 +179,14 @@ pub struct Host<N, L: Log, P> {
     stays: bool,
     failed: Option<HostError>,
     /// Events that were taken from the inbox, and come before all that it still has.
-    from_peer: Option<FromPeer>,
-    from_caller: Option<FromCaller>,
+    from_peer: Option<PeerEvent>,
+    from_caller: Option<CallerEvent>,
     backlog: Backlog,
     /// Questions about age, which are answered after all earlier inputs, with a slice each round.
-    asked_age: Vec<(Option<OlderCount>, oneshot::Sender<Age>)>,
+    asked_age: Vec<(Option<OldTokenCount>, oneshot::Sender<AgeCounts>)>,
 }
 
-impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
+impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
     /// A host that runs `node` with `log`.
     pub fn new(node: N, log: L, peers: P, inbox: Inbox, options: HostOptions) -> Self {
         let metrics = options.metrics;
@@ -203,8 +203,8 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
             loader: DiskThread::new("log-read"),
             place_of_jobs: options.sync.place_of_jobs(),
             metrics: metrics.node,
-            audit: Audit::default(),
-            api_keys: ApiKeys::default(),
+            audit: AuditLog::default(),
+            api_keys: KeyExpiryWarnings::default(),
             publisher: None,
             inputs: Vec::new(),
             outputs: Vec::new(),
@@ -219,7 +219,7 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
             truncating: false,
             truncate: None,
             event: None,
-            space: Space::Enough,
+            space: DiskSpace::Enough,
             alarm: Alarm::default(),
             status: watch::Sender::default(),
             stopping: false,
@@ -317,7 +317,7 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
             for (mut count, tell) in asked_age {
                 match count.as_mut().map_or(Some(0), |it| it.resume(view.machine)) {
                     // The caller may be gone.
-                    Some(older) => drop(tell.send(Age { now, older })),
+                    Some(older) => drop(tell.send(AgeCounts { now, older })),
                     None => self.asked_age.push((count, tell)),
                 }
             }
@@ -368,16 +368,16 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
     /// Stops the host. A server that gets another role or was removed has broken no promise: its
     /// last messages are sent, and it stops when its disk is idle. After any other halt no message
     /// is sent.
-    fn halt(&mut self, reason: Halt) -> Result<(), HostError> {
+    fn halt(&mut self, reason: HaltReason) -> Result<(), HostError> {
         match reason {
-            Halt::Role { .. } | Halt::Removed { .. } => {
+            HaltReason::Role { .. } | HaltReason::Removed { .. } => {
                 self.failed = Some(reason.into());
                 Ok(())
             }
-            Halt::TwoValues { .. }
-            | Halt::StateDiverged { .. }
-            | Halt::UnknownLevel { .. }
-            | Halt::Unreadable { .. } => Err(reason.into()),
+            HaltReason::TwoValues { .. }
+            | HaltReason::StateDiverged { .. }
+            | HaltReason::UnknownLevel { .. }
+            | HaltReason::Unreadable { .. } => Err(reason.into()),
         }
     }
 

@@ -31,13 +31,13 @@ mod snapshot_thread;
 mod syncer;
 
 pub use arrival_clock::ArrivalClock;
-pub use host::{Host, HostError, HostOptions, Status, Steps};
-pub use log::{Appended, DiskJob, Group, Keeper, Kept, Log};
-pub use log_rate_limit::Seldom;
+pub use host::{Host, HostError, HostOptions, NodeInterface, Status};
+pub use log::{Appended, DiskJob, Log, SealedGroup, SnapshotOutcome, SnapshotStore};
+pub use log_rate_limit::LogRateLimiter;
 pub use metrics::Metrics;
-pub use node_sender::{Age, Conn, Full, LogInstant, NodeSender, Replies, Stopped};
+pub use node_sender::{AgeCounts, Conn, LogInstant, NodeSender, QueueFull, Replies, Stopped};
 pub use peers::Peers;
-pub use published_config::{Published, Publisher, publish};
+pub use published_config::{PublishedConfig, Publisher, publish};
 pub use refused_credentials::log_refused_credential;
 pub use syncer::SyncMode;
 

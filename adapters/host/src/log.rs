@@ -8,8 +8,8 @@ use tenure_core::base::level::Level;
 use tenure_core::config::Membership;
 use tenure_core::entry::Entry;
 use tenure_core::machine::Machine;
-use tenure_core::node::input::Space;
-use tenure_core::node::output::Received;
+use tenure_core::node::input::DiskSpace;
+use tenure_core::node::output::SnapshotRestorePlan;
 use tenure_core::replica::record::Record;
 
 /// Work that waits for the disk. The host runs it on another thread.
@@ -23,7 +23,7 @@ pub type DiskJob<T> = Box<dyn FnOnce() -> io::Result<T> + Send>;
 /// never retried, since the kernel may have dropped the pages that it could not write.
 pub trait Log: Send + 'static {
     /// A closed group, which is to be synced.
-    type Group: Group;
+    type Group: SealedGroup;
     /// A truncation of the log, which passes from the log to its keeper and back.
     type Truncation: Send + 'static;
 
@@ -50,12 +50,12 @@ pub trait Log: Send + 'static {
     /// # Errors
     ///
     /// The disk failed.
-    fn space(&mut self) -> io::Result<Space> {
-        Ok(Space::Enough)
+    fn space(&mut self) -> io::Result<DiskSpace> {
+        Ok(DiskSpace::Enough)
     }
 
     /// The keeper of the snapshots, for a thread of its own. `None` if there are none. Called once.
-    fn keeper(&mut self) -> Option<Box<dyn Keeper<Self::Truncation>>> {
+    fn keeper(&mut self) -> Option<Box<dyn SnapshotStore<Self::Truncation>>> {
         None
     }
 
@@ -117,19 +117,19 @@ pub trait Log: Send + 'static {
 
 /// Keeps snapshots, and removes the part of the log that they replace. Its calls may take long.
 ///
-/// Any error but that of [`Keeper::load`] stops the server.
-pub trait Keeper<Truncation>: Send {
+/// Any error but that of [`SnapshotStore::load`] stops the server.
+pub trait SnapshotStore<Truncation>: Send {
     /// Adds a chunk to the snapshot that is being written. The chunk with index 0 begins a new
     /// snapshot and drops an unfinished one.
     ///
     /// # Errors
     ///
-    /// The disk failed. If it is full, [`Keeper::done`] reports that.
+    /// The disk failed. If it is full, [`SnapshotStore::done`] reports that.
     fn chunk(&mut self, slot: Slot, index: u32, bytes: &Bytes) -> io::Result<()>;
 
     /// Announces that the next chunk is the first of a peer's snapshot, which must be restored
     /// while it is written.
-    fn receive(&mut self, received: Received);
+    fn receive(&mut self, received: SnapshotRestorePlan);
 
     /// Drops the snapshot that is being written, if there is one, and frees its space.
     ///
@@ -145,7 +145,12 @@ pub trait Keeper<Truncation>: Send {
     /// # Errors
     ///
     /// The disk failed.
-    fn done(&mut self, id: SnapshotId, chunks: u32, keep: &[SnapshotId]) -> io::Result<Kept>;
+    fn done(
+        &mut self,
+        id: SnapshotId,
+        chunks: u32,
+        keep: &[SnapshotId],
+    ) -> io::Result<SnapshotOutcome>;
 
     /// Reads a chunk of a durable snapshot. `None` if there is no such snapshot or chunk.
     ///
@@ -173,7 +178,7 @@ pub trait Keeper<Truncation>: Send {
 
 /// The result of writing a snapshot.
 #[derive(Debug)]
-pub enum Kept {
+pub enum SnapshotOutcome {
     /// The snapshot is durable.
     Durable,
     /// The snapshot of a peer is durable, and this is its state.
@@ -197,7 +202,7 @@ pub enum Appended {
 }
 
 /// A closed group of records. It may be synced on another thread while the next one is written.
-pub trait Group: Send + 'static {
+pub trait SealedGroup: Send + 'static {
     /// Writes the group, and waits until it is durable.
     ///
     /// # Errors
@@ -206,7 +211,7 @@ pub trait Group: Send + 'static {
     fn sync(self) -> io::Result<()>;
 
     /// How long a simulated disk takes. The host waits for this time before it calls
-    /// [`Group::sync`]. A real disk returns `None`, and takes its time in `sync`.
+    /// [`SealedGroup::sync`]. A real disk returns `None`, and takes its time in `sync`.
     fn pace(&self) -> Option<Duration> {
         None
     }

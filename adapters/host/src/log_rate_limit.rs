@@ -9,7 +9,7 @@ const TOLD_A_SECOND: u32 = 10;
 
 /// Lets ten lines a second through, and counts the others.
 #[derive(Debug, Default)]
-pub struct Seldom(Mutex<LogRateWindow>);
+pub struct LogRateLimiter(Mutex<LogRateWindow>);
 
 #[derive(Debug, Default)]
 struct LogRateWindow {
@@ -18,7 +18,7 @@ struct LogRateWindow {
     untold: u64,
 }
 
-impl Seldom {
+impl LogRateLimiter {
     /// How many were left out since the last line; none if this one is to be, too.
     pub fn tell(&self, now: HostTime) -> Option<u64> {
         let mut second = lock(&self.0);
@@ -50,12 +50,12 @@ const fn number_of(now: HostTime) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use super::{Seldom, TOLD_A_SECOND};
+    use super::{LogRateLimiter, TOLD_A_SECOND};
     use tenure_core::base::time::HostTime;
 
     #[test]
     fn of_many_lines_a_second_some_are_told_and_the_others_are_counted() {
-        let lines = Seldom::default();
+        let lines = LogRateLimiter::default();
         let at = |millis: u64| HostTime::from_nanos(millis * 1_000_000);
         let told = |from: u64| {
             (0..50)

@@ -17,8 +17,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use tenure_core::base::level::Level;
 use tenure_core::base::time::HostTime;
-use tenure_core::node::View;
-use tenure_core::node::input::{Ask, Space};
+use tenure_core::node::NodeView;
+use tenure_core::node::input::{ClientRequest, DiskSpace};
 use tenure_core::node::output::{OperatorEvent, Reply};
 use tenure_core::protocol::answer::Answer;
 use tenure_core::wire::codes::{self, Code};
@@ -31,11 +31,11 @@ mod syncs;
 mod work_queues;
 mod zones;
 
-use client_labels::Sampled;
+use client_labels::SampledMetrics;
 use longest_round::LongestRound;
 pub use refused_connections::{ConnectionRefusal, RefusedConnections};
-pub(crate) use syncs::Syncs;
-use zones::Zones;
+pub(crate) use syncs::SyncMetrics;
+use zones::PerZoneMetrics;
 
 /// Buckets for the duration of answers and syncs, in seconds.
 const SHORT: &[f64] = &[
@@ -52,9 +52,9 @@ pub const VALID: &str = "each metric has a valid name, and one that no other has
 /// The metrics that a host updates.
 #[derive(Debug)]
 pub struct Metrics {
-    pub(crate) node: OfNode,
-    pub(crate) requests: Requests,
-    pub(crate) syncs: Syncs,
+    pub(crate) node: NodeMetrics,
+    pub(crate) requests: RequestMetrics,
+    pub(crate) syncs: SyncMetrics,
 }
 
 impl Metrics {
@@ -71,9 +71,9 @@ impl Metrics {
             .const_label("level", Level::LATEST.get().to_string());
         shown(registry, IntGauge::with_opts(build)).set(1);
         Self {
-            node: OfNode::new(registry),
-            requests: Requests::new(registry),
-            syncs: Syncs::new(registry),
+            node: NodeMetrics::new(registry),
+            requests: RequestMetrics::new(registry),
+            syncs: SyncMetrics::new(registry),
         }
     }
 }
@@ -87,7 +87,7 @@ impl Default for Metrics {
 
 /// The metrics of the node's state and events.
 #[derive(Debug)]
-pub(crate) struct OfNode {
+pub(crate) struct NodeMetrics {
     pub(crate) records: IntCounter,
     pub(crate) longest_round: LongestRound,
     leads: IntGauge,
@@ -104,13 +104,13 @@ pub(crate) struct OfNode {
     /// The machine's count of changes at the last look. It begins anew after the machine was restored
     /// from a snapshot, but the metric never decreases.
     changes_seen: u64,
-    /// In the order of [`View::queued`].
+    /// In the order of [`NodeView::queued`].
     queues: [IntGauge; 4],
     /// Messages of peers that wait for the node.
     pub(crate) heard: IntGauge,
     /// The time from a proposal of this leader to its decision.
     decisions: Histogram,
-    sampled: Arc<Sampled>,
+    sampled: Arc<SampledMetrics>,
     disk_full: IntGauge,
     pub(crate) api_key_end: IntGauge,
     elections: IntCounter,
@@ -120,7 +120,7 @@ pub(crate) struct OfNode {
     snapshot_faults: IntCounter,
 }
 
-impl OfNode {
+impl NodeMetrics {
     fn new(registry: &Registry) -> Self {
         let gauge = |name, help| shown(registry, IntGauge::new(name, help));
         let counter = |name, help| shown(registry, IntCounter::new(name, help));
@@ -167,7 +167,7 @@ impl OfNode {
                 "tenure_log_decision_duration_seconds",
                 "Time from the proposal of an entry by this leader until a majority stored it.",
             ),
-            sampled: Sampled::new(registry),
+            sampled: SampledMetrics::new(registry),
             disk_full: gauge(
                 "tenure_disk_full",
                 "Whether this server refuses new work because its disk is full.",
@@ -190,7 +190,7 @@ impl OfNode {
         }
     }
 
-    pub(crate) fn see(&mut self, view: &View<'_>, now: HostTime) {
+    pub(crate) fn see(&mut self, view: &NodeView<'_>, now: HostTime) {
         self.sampled.see(view, now);
         self.leads.set(i64::from(view.role == "leader"));
         self.knows_leader.set(i64::from(view.leader.is_some()));
@@ -213,8 +213,8 @@ impl OfNode {
         }
     }
 
-    pub(crate) fn room(&self, space: Space) {
-        self.disk_full.set(i64::from(space != Space::Enough));
+    pub(crate) fn room(&self, space: DiskSpace) {
+        self.disk_full.set(i64::from(space != DiskSpace::Enough));
     }
 
     pub(crate) fn note(&self, note: &OperatorEvent) {
@@ -247,7 +247,7 @@ impl OfNode {
 
 /// The metrics of requests and their results, for all protocols together.
 #[derive(Debug)]
-pub(crate) struct Requests {
+pub(crate) struct RequestMetrics {
     acquire: Histogram,
     release: Histogram,
     renew: Histogram,
@@ -261,12 +261,12 @@ pub(crate) struct Requests {
     watch: Histogram,
     other: Histogram,
     /// The time that claims wait, and that locks are held.
-    pub(crate) zones: Zones,
+    pub(crate) zones: PerZoneMetrics,
     /// The refusals, by the number of their code.
     refusals: BTreeMap<u16, IntCounter>,
 }
 
-impl Requests {
+impl RequestMetrics {
     fn new(registry: &Registry) -> Self {
         let durations = HistogramOpts::new(
             "tenure_request_duration_seconds",
@@ -294,30 +294,32 @@ impl Requests {
             local: of("local"),
             watch: of("watch"),
             other: of("other"),
-            zones: Zones::new(registry),
+            zones: PerZoneMetrics::new(registry),
             refusals: refusals.collect(),
         }
     }
 
     /// The metric for the time until the first answer to `ask`.
-    pub(crate) const fn of(&self, ask: &Ask) -> &Histogram {
+    pub(crate) const fn of(&self, ask: &ClientRequest) -> &Histogram {
         match ask {
-            Ask::Acquire(_) => &self.acquire,
-            Ask::Release { .. }
-            | Ask::Complete { .. }
-            | Ask::FailAttempt { .. }
-            | Ask::ReportFailure { .. } => &self.release,
-            Ask::Push { .. } => &self.push,
-            Ask::Renew { .. } => &self.renew,
-            Ask::Convert(_) => &self.convert,
-            Ask::Cancel { .. } => &self.cancel,
-            Ask::OpenSession { .. } | Ask::CloseSession { .. } => &self.session,
-            Ask::KeepAlive { .. } => &self.keep_alive,
-            Ask::Read(_) | Ask::Explain { .. } => &self.read,
-            Ask::Resume { .. } | Ask::Stale(_) | Ask::Servers | Ask::Me | Ask::Elsewhere { .. } => {
-                &self.local
-            }
-            Ask::Watch(_) => &self.watch,
+            ClientRequest::Acquire(_) => &self.acquire,
+            ClientRequest::Release { .. }
+            | ClientRequest::Complete { .. }
+            | ClientRequest::FailAttempt { .. }
+            | ClientRequest::ReportFailure { .. } => &self.release,
+            ClientRequest::Push { .. } => &self.push,
+            ClientRequest::Renew { .. } => &self.renew,
+            ClientRequest::Convert(_) => &self.convert,
+            ClientRequest::Cancel { .. } => &self.cancel,
+            ClientRequest::OpenSession { .. } | ClientRequest::CloseSession { .. } => &self.session,
+            ClientRequest::KeepAlive { .. } => &self.keep_alive,
+            ClientRequest::Read(_) | ClientRequest::Explain { .. } => &self.read,
+            ClientRequest::Resume { .. }
+            | ClientRequest::Stale(_)
+            | ClientRequest::Servers
+            | ClientRequest::Me
+            | ClientRequest::Elsewhere { .. } => &self.local,
+            ClientRequest::Watch(_) => &self.watch,
             _ => &self.other,
         }
     }
@@ -402,14 +404,14 @@ pub fn shown_fresh(
     metrics: Vec<Box<dyn Collector>>,
     measure: impl Fn() + Send + Sync + 'static,
 ) {
-    let registered = registry.register(Box::new(Fresh(metrics, measure)));
+    let registered = registry.register(Box::new(ScrapeCollector(metrics, measure)));
     registered.expect(VALID);
 }
 
 /// Metrics, and the function that sets them before a scrape.
-struct Fresh<F>(Vec<Box<dyn Collector>>, F);
+struct ScrapeCollector<F>(Vec<Box<dyn Collector>>, F);
 
-impl<F: Fn() + Send + Sync> Collector for Fresh<F> {
+impl<F: Fn() + Send + Sync> Collector for ScrapeCollector<F> {
     fn desc(&self) -> Vec<&Desc> {
         self.0.iter().flat_map(|metric| metric.desc()).collect()
     }

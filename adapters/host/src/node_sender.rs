@@ -40,7 +40,7 @@ pub trait Replies: Send {
 /// The queue is full. The request was not taken and changed nothing.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 #[error("the server is busy, and nothing was changed")]
-pub struct Full;
+pub struct QueueFull;
 
 /// The server is stopping and takes no requests.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
@@ -48,7 +48,7 @@ pub struct Full;
 pub struct Stopped;
 
 /// An event from the connection of a peer.
-pub(crate) enum FromPeer {
+pub(crate) enum PeerEvent {
     /// A message, with the boot of the peer that sent it.
     Said(NodeId, Boot, Message),
     /// The connection was made, or broke.
@@ -60,11 +60,11 @@ pub(crate) enum FromPeer {
 }
 
 /// An event from the connection of a caller.
-pub(crate) enum FromCaller {
+pub(crate) enum CallerEvent {
     /// A new connection.
     Open(u64, Box<dyn Replies>),
     /// A request, and its place unless it has waited for room.
-    Request(Tag, Box<Request>, Option<QueuePlace>),
+    Request(Tag, Box<Request>, Option<QueuePermit>),
     /// The caller does not wait for the answer any more.
     Gone { tag: Tag, returns: bool },
     /// The connection has caught up with its replies.
@@ -74,20 +74,20 @@ pub(crate) enum FromCaller {
     /// The token keys have changed, and the IDs of the cluster's certificate authorities.
     Secrets(Secrets, Vec<String>),
     /// Asks how many grants and sessions are older than a moment.
-    Age(Option<LogInstant>, oneshot::Sender<Age>),
+    Age(Option<LogInstant>, oneshot::Sender<AgeCounts>),
 }
 
 /// Counts a request for its lane, until the host has taken it from the queue.
-pub(crate) struct QueuePlace {
+pub(crate) struct QueuePermit {
     lanes: Arc<Mutex<LaneCounts>>,
     lane: Lane,
 }
 
-impl QueuePlace {
-    fn take(lanes: &Arc<Mutex<LaneCounts>>, lane: Lane) -> Result<Self, Full> {
+impl QueuePermit {
+    fn take(lanes: &Arc<Mutex<LaneCounts>>, lane: Lane) -> Result<Self, QueueFull> {
         let mut counts = lock(lanes);
         if !counts.has_room(lane, CALLER_QUEUE) {
-            return Err(Full);
+            return Err(QueueFull);
         }
         counts.add(lane);
         drop(counts);
@@ -96,7 +96,7 @@ impl QueuePlace {
     }
 }
 
-impl Drop for QueuePlace {
+impl Drop for QueuePermit {
     fn drop(&mut self) {
         lock(&self.lanes).remove(self.lane);
     }
@@ -107,7 +107,7 @@ pub type LogInstant = (Slot, ClusterTime);
 
 /// The answer to [`NodeSender::age`].
 #[derive(Clone, Debug)]
-pub struct Age {
+pub struct AgeCounts {
     /// The current moment.
     pub now: LogInstant,
     /// The number of grants and sessions that began at or before the given moment, and have not
@@ -117,15 +117,15 @@ pub struct Age {
 
 /// The receiving end of a [`NodeSender`], for the host.
 pub struct Inbox {
-    pub(crate) peers: mpsc::Receiver<FromPeer>,
-    pub(crate) callers: mpsc::Receiver<FromCaller>,
+    pub(crate) peers: mpsc::Receiver<PeerEvent>,
+    pub(crate) callers: mpsc::Receiver<CallerEvent>,
 }
 
 /// The way to the node for listeners and connections. Each has its own clone.
 #[derive(Clone)]
 pub struct NodeSender {
-    peers: mpsc::Sender<FromPeer>,
-    callers: mpsc::Sender<FromCaller>,
+    peers: mpsc::Sender<PeerEvent>,
+    callers: mpsc::Sender<CallerEvent>,
     lanes: Arc<Mutex<LaneCounts>>,
     conns: Arc<AtomicU64>,
     refused: RefusedConnections,
@@ -161,7 +161,7 @@ impl NodeSender {
     ///
     /// The server is stopping.
     pub async fn said(&self, from: NodeId, boot: Boot, message: Message) -> Result<(), Stopped> {
-        self.tell(FromPeer::Said(from, boot, message)).await
+        self.tell(PeerEvent::Said(from, boot, message)).await
     }
 
     /// Reports that the connection to a peer was made, or broke.
@@ -170,20 +170,20 @@ impl NodeSender {
     ///
     /// The server is stopping.
     pub async fn link(&self, peer: NodeId, up: bool) -> Result<(), Stopped> {
-        self.tell(FromPeer::Link(peer, up)).await
+        self.tell(PeerEvent::Link(peer, up)).await
     }
 
     /// Asks the host to stop.
     pub async fn stop(&self) {
-        self.end(FromPeer::Stop).await;
+        self.end(PeerEvent::Stop).await;
     }
 
     /// Asks the host to stop, because this server can't serve.
     pub async fn fail(&self, why: HostError) {
-        self.end(FromPeer::Fail(why)).await;
+        self.end(PeerEvent::Fail(why)).await;
     }
 
-    async fn end(&self, how: FromPeer) {
+    async fn end(&self, how: PeerEvent) {
         if self.tell(how).await.is_err() {
             tracing::debug!("the node has already stopped");
         }
@@ -197,7 +197,7 @@ impl NodeSender {
     /// The server is stopping.
     pub async fn open(&self, replies: Box<dyn Replies>) -> Result<Conn, Stopped> {
         let id = self.conns.fetch_add(1, Ordering::Relaxed);
-        self.ask(FromCaller::Open(id, replies)).await?;
+        self.ask(CallerEvent::Open(id, replies)).await?;
         let (callers, lanes) = (self.callers.clone(), Arc::clone(&self.lanes));
         Ok(Conn { id, callers, lanes })
     }
@@ -209,7 +209,7 @@ impl NodeSender {
     ///
     /// The server is stopping.
     pub async fn rotate(&self, secrets: Secrets, authorities: Vec<String>) -> Result<(), Stopped> {
-        self.ask(FromCaller::Secrets(secrets, authorities)).await
+        self.ask(CallerEvent::Secrets(secrets, authorities)).await
     }
 
     /// Counts the grants and sessions that began at or before a moment. Without one the result
@@ -218,17 +218,17 @@ impl NodeSender {
     /// # Errors
     ///
     /// The server is stopping.
-    pub async fn age(&self, than: Option<LogInstant>) -> Result<Age, Stopped> {
+    pub async fn age(&self, than: Option<LogInstant>) -> Result<AgeCounts, Stopped> {
         let (tell, told) = oneshot::channel();
-        self.ask(FromCaller::Age(than, tell)).await?;
+        self.ask(CallerEvent::Age(than, tell)).await?;
         told.await.map_err(|_| Stopped)
     }
 
-    async fn ask(&self, what: FromCaller) -> Result<(), Stopped> {
+    async fn ask(&self, what: CallerEvent) -> Result<(), Stopped> {
         self.callers.send(what).await.map_err(|_| Stopped)
     }
 
-    async fn tell(&self, what: FromPeer) -> Result<(), Stopped> {
+    async fn tell(&self, what: PeerEvent) -> Result<(), Stopped> {
         self.peers.send(what).await.map_err(|_| Stopped)
     }
 }
@@ -236,7 +236,7 @@ impl NodeSender {
 /// The connection of a caller. Call [`Conn::close`] when the caller is gone.
 pub struct Conn {
     id: u64,
-    callers: mpsc::Sender<FromCaller>,
+    callers: mpsc::Sender<CallerEvent>,
     lanes: Arc<Mutex<LaneCounts>>,
 }
 
@@ -247,17 +247,21 @@ impl Conn {
     /// # Errors
     ///
     /// The queue is full, or the server is stopping: answer "busy".
-    pub fn request(&self, request: u64, what: impl Into<Box<Request>>) -> Result<(), Full> {
+    pub fn request(&self, request: u64, what: impl Into<Box<Request>>) -> Result<(), QueueFull> {
         let what = what.into();
-        let place = QueuePlace::take(&self.lanes, what.lane())?;
-        let request = FromCaller::Request(self.tag(request), what, Some(place));
-        self.callers.try_send(request).map_err(|_| Full)
+        let place = QueuePermit::take(&self.lanes, what.lane())?;
+        let request = CallerEvent::Request(self.tag(request), what, Some(place));
+        self.callers.try_send(request).map_err(|_| QueueFull)
     }
 
     /// Passes on a request, as [`Self::request`], and waits while the queue is full.
     pub async fn insist(&self, request: u64, what: Request) {
-        self.tell(FromCaller::Request(self.tag(request), Box::new(what), None))
-            .await;
+        self.tell(CallerEvent::Request(
+            self.tag(request),
+            Box::new(what),
+            None,
+        ))
+        .await;
     }
 
     /// The caller does not wait for the answer to `request` any more. With `returns`, the caller is
@@ -265,20 +269,20 @@ impl Conn {
     /// confirms that the log has the claim.
     pub async fn gone(&self, request: u64, returns: bool) {
         let tag = self.tag(request);
-        self.tell(FromCaller::Gone { tag, returns }).await;
+        self.tell(CallerEvent::Gone { tag, returns }).await;
     }
 
     /// The connection has caught up, after [`Replies::is_congested`].
     pub async fn drained(&self) {
-        self.tell(FromCaller::Drained(self.id)).await;
+        self.tell(CallerEvent::Drained(self.id)).await;
     }
 
     /// Ends the connection, and with it all its requests.
     pub async fn close(self) {
-        self.tell(FromCaller::Close(self.id)).await;
+        self.tell(CallerEvent::Close(self.id)).await;
     }
 
-    async fn tell(&self, what: FromCaller) {
+    async fn tell(&self, what: CallerEvent) {
         // A host that has stopped knows no connections.
         drop(self.callers.send(what).await);
     }

@@ -11,12 +11,12 @@ pub struct Publisher(watch::Sender<(Arc<Config>, Level)>);
 
 /// The reading end. Each connection has its own clone.
 #[derive(Clone, Debug)]
-pub struct Published(watch::Receiver<(Arc<Config>, Level)>);
+pub struct PublishedConfig(watch::Receiver<(Arc<Config>, Level)>);
 
 /// Makes a pair that begins with `config`, and without a stored level.
-pub fn publish(config: Config) -> (Publisher, Published) {
+pub fn publish(config: Config) -> (Publisher, PublishedConfig) {
     let (publisher, published) = watch::channel((Arc::new(config), Level::FIRST));
-    (Publisher(publisher), Published(published))
+    (Publisher(publisher), PublishedConfig(published))
 }
 
 impl Publisher {
@@ -34,7 +34,7 @@ impl Publisher {
     }
 }
 
-impl Published {
+impl PublishedConfig {
     /// The current configuration.
     pub fn now(&self) -> Arc<Config> {
         Arc::clone(&self.0.borrow().0)

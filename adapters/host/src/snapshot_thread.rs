@@ -3,7 +3,7 @@
 //! This thread also restores the snapshot of a peer, before its file gets its name. A named file
 //! that can't be restored would prevent the next start of the server.
 
-use crate::log::{Keeper, Kept};
+use crate::log::{SnapshotOutcome, SnapshotStore};
 use bytes::Bytes;
 use std::collections::VecDeque;
 use std::io;
@@ -14,7 +14,7 @@ use std::sync::mpsc::{SyncSender, sync_channel};
 use std::thread::{self, JoinHandle};
 use tenure_core::base::ids::{Slot, SnapshotId};
 use tenure_core::base::limits::{MEMBERS_MAX, SNAPSHOT_CHUNKS_OPEN};
-use tenure_core::node::output::{Received, Retired};
+use tenure_core::node::output::{RetiredMachine, SnapshotRestorePlan};
 use tenure_rt::sync::mpsc::{self, error::TryRecvError};
 
 /// How many chunks for peers can wait. A peer that asks for one more gets none, and asks again.
@@ -25,19 +25,19 @@ const JOBS_MAX: usize = SNAPSHOT_CHUNKS_OPEN + 5 + LOADS_MAX;
 
 /// A job for the thread.
 pub(crate) enum SnapshotJob<T> {
-    Chunk(Slot, u32, Bytes, Option<Box<Received>>),
+    Chunk(Slot, u32, Bytes, Option<Box<SnapshotRestorePlan>>),
     Done(SnapshotId, u32, Vec<SnapshotId>),
     GiveUp,
     Load(SnapshotId, u32),
     Truncate(T),
     Tidy,
-    Retire(Retired),
+    Retire(RetiredMachine),
 }
 
 /// The result of a job.
 pub(crate) enum JobResult<T> {
     Stored(Slot, u32),
-    Kept(SnapshotId, Kept),
+    Kept(SnapshotId, SnapshotOutcome),
     Loaded(SnapshotId, u32, io::Result<Option<Bytes>>),
     Truncated(T),
     /// A job without a result has ended.
@@ -80,7 +80,7 @@ impl<T: Send + 'static> SnapshotThread<T> {
     }
 
     /// Starts the thread, if the log keeps snapshots.
-    pub(crate) fn start(&mut self, keeper: Option<Box<dyn Keeper<T>>>) -> io::Result<()> {
+    pub(crate) fn start(&mut self, keeper: Option<Box<dyn SnapshotStore<T>>>) -> io::Result<()> {
         let Some(mut keeper) = keeper else {
             return Ok(());
         };
@@ -168,7 +168,7 @@ impl<T> Drop for SnapshotThread<T> {
     }
 }
 
-fn run<T>(keeper: &mut dyn Keeper<T>, job: SnapshotJob<T>) -> JobResult<T> {
+fn run<T>(keeper: &mut dyn SnapshotStore<T>, job: SnapshotJob<T>) -> JobResult<T> {
     let (doing, event) = match job {
         SnapshotJob::Chunk(slot, index, bytes, received) => {
             if let Some(received) = received {

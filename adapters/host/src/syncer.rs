@@ -6,9 +6,9 @@
 //! slower disk gets larger groups. If a fast disk hangs, a [standby thread](tenure_rt::standby) runs
 //! the loop.
 
-use crate::disk_thread::{DiskThread, Place};
-use crate::log::Group;
-use crate::metrics::Syncs;
+use crate::disk_thread::{DiskThread, JobThread};
+use crate::log::SealedGroup;
+use crate::metrics::SyncMetrics;
 use std::io;
 use std::time::Duration;
 use tenure_core::base::ids::RecordNo;
@@ -29,10 +29,10 @@ pub enum SyncMode {
 
 impl SyncMode {
     /// Where the jobs run that are no syncs of the log.
-    pub(crate) const fn place_of_jobs(self) -> Place {
+    pub(crate) const fn place_of_jobs(self) -> JobThread {
         match self {
-            Self::Inline => Place::Inline,
-            Self::Adaptive | Self::Thread => Place::Thread,
+            Self::Inline => JobThread::Inline,
+            Self::Adaptive | Self::Thread => JobThread::Thread,
         }
     }
 }
@@ -42,7 +42,7 @@ pub(crate) struct Syncer {
     mode: SyncMode,
     recent: SlowSyncDetector,
     /// The metrics for the duration of syncs.
-    measured: Syncs,
+    measured: SyncMetrics,
     /// Its result is the duration of the sync.
     thread: DiskThread<Duration>,
     /// The last record of the group that is being synced.
@@ -50,7 +50,7 @@ pub(crate) struct Syncer {
 }
 
 impl Syncer {
-    pub(crate) fn new(mode: SyncMode, measured: Syncs) -> Self {
+    pub(crate) fn new(mode: SyncMode, measured: SyncMetrics) -> Self {
         Self {
             mode,
             recent: SlowSyncDetector::default(),
@@ -68,7 +68,7 @@ impl Syncer {
     /// at once. Otherwise [`Syncer::take_done`] has the result later.
     pub(crate) fn begin(
         &mut self,
-        group: impl Group,
+        group: impl SealedGroup,
         through: Option<RecordNo>,
     ) -> io::Result<Option<RecordNo>> {
         assert!(self.is_idle(), "one group is synced at a time");
@@ -84,10 +84,10 @@ impl Syncer {
                 return Ok(through);
             }
             (None, SyncMode::Adaptive, false) => {
-                self.thread.begin(Place::Covered, || timed(group))?;
+                self.thread.begin(JobThread::Covered, || timed(group))?;
             }
             (None, SyncMode::Thread, _) | (None, SyncMode::Adaptive, true) => {
-                self.thread.begin(Place::Thread, || timed(group))?;
+                self.thread.begin(JobThread::Thread, || timed(group))?;
             }
         }
         Ok(None)
@@ -113,7 +113,7 @@ impl Syncer {
     }
 }
 
-fn timed(group: impl Group) -> io::Result<Duration> {
+fn timed(group: impl SealedGroup) -> io::Result<Duration> {
     let begin = clock::now();
     group.sync()?;
     Ok(clock::now().since(begin))

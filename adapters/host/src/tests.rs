@@ -6,8 +6,8 @@ mod shutdown;
 mod snapshots;
 
 use crate::{
-    Appended, Conn, DiskJob, Group, Host, HostError, HostOptions, Log, Metrics, NodeSender, Peers,
-    Replies, Steps, SyncMode,
+    Appended, Conn, DiskJob, Host, HostError, HostOptions, Log, Metrics, NodeInterface, NodeSender,
+    Peers, Replies, SealedGroup, SyncMode,
 };
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -18,9 +18,9 @@ use tenure_core::base::ids::{Ballot, Boot, NodeId, RecordNo, Slot, TraceId, Zone
 use tenure_core::base::time::HostTime;
 use tenure_core::config::{Membership, Principal};
 use tenure_core::entry::Entry;
-use tenure_core::node::input::{Ask, Input, Request, Space, Timing};
-use tenure_core::node::output::{Failure, Halt, Output, Reply};
-use tenure_core::protocol::command::Client;
+use tenure_core::node::input::{ClientRequest, DiskSpace, Input, Request, RequestTiming};
+use tenure_core::node::output::{Failure, HaltReason, Output, Reply};
+use tenure_core::protocol::command::RetryIdentity;
 use tenure_core::replica::message::Message;
 use tenure_core::replica::record::Record;
 use tenure_rt::{block_on, clock, spawn};
@@ -66,7 +66,7 @@ pub(crate) struct Script {
     next: RecordNo,
     asked: Vec<(RecordNo, tenure_core::base::ids::Tag)>,
     /// Why it halts at request [`HALTING`], which it answers in the same step.
-    halts: Option<Halt>,
+    halts: Option<HaltReason>,
     /// The time that it got with the latest request.
     asked_at: Arc<Mutex<HostTime>>,
     /// The number of loaded pieces of the log since request [`LOADING`].
@@ -89,7 +89,7 @@ impl Script {
     }
 }
 
-impl Steps for Script {
+impl NodeInterface for Script {
     fn step(&mut self, now: HostTime, input: Input, out: &mut Vec<Output>) {
         match input {
             Input::Request { tag, .. } => {
@@ -168,13 +168,13 @@ pub(crate) struct Disk {
     gate: Option<Arc<Mutex<Receiver<io::Result<()>>>>>,
 }
 
-pub(crate) struct Written {
+pub(crate) struct FakeGroup {
     events: Events,
     gate: Option<Arc<Mutex<Receiver<io::Result<()>>>>>,
 }
 
 impl Log for Disk {
-    type Group = Written;
+    type Group = FakeGroup;
     type Truncation = ();
 
     fn append(&mut self, number: RecordNo, _: &Record) -> io::Result<Appended> {
@@ -189,18 +189,18 @@ impl Log for Disk {
         Ok(Appended::Yes)
     }
 
-    fn space(&mut self) -> io::Result<Space> {
+    fn space(&mut self) -> io::Result<DiskSpace> {
         Ok(if self.has_room.load(Ordering::Relaxed) {
-            Space::Enough
+            DiskSpace::Enough
         } else {
-            Space::Low
+            DiskSpace::Low
         })
     }
 
-    fn seal(&mut self) -> io::Result<Written> {
+    fn seal(&mut self) -> io::Result<FakeGroup> {
         self.open = 0;
         self.events.add("seal");
-        Ok(Written {
+        Ok(FakeGroup {
             events: self.events.clone(),
             gate: self.gate.clone(),
         })
@@ -223,7 +223,7 @@ impl Log for Disk {
     }
 }
 
-impl Group for Written {
+impl SealedGroup for FakeGroup {
     fn sync(self) -> io::Result<()> {
         if let Some(gate) = self.gate {
             let gate = gate.lock().expect("no test panics in it");
@@ -235,9 +235,9 @@ impl Group for Written {
     }
 }
 
-pub(crate) struct Words(Events);
+pub(crate) struct RecordingPeers(Events);
 
-impl Peers for Words {
+impl Peers for RecordingPeers {
     fn send(&mut self, _: NodeId, _: &Message) {
         self.0.add("send");
     }
@@ -247,9 +247,9 @@ impl Peers for Words {
     }
 }
 
-struct Ears(Events);
+struct RecordingReplies(Events);
 
-impl Replies for Ears {
+impl Replies for RecordingReplies {
     fn deliver(&mut self, request: u64, _: Reply) {
         self.0.add(format!("reply {request}"));
     }
@@ -268,24 +268,24 @@ pub(crate) struct Rig {
     /// Whether the file that is being prepared fails at the end.
     is_broken: Arc<AtomicBool>,
     pub(crate) let_sync: Sender<io::Result<()>>,
-    pub(crate) end: End,
+    pub(crate) end: HostTask,
 }
 
 fn start(sync: SyncMode, gated: bool) -> Rig {
     start_halting(sync, gated, None)
 }
 
-fn start_halting(sync: SyncMode, gated: bool, halts: Option<Halt>) -> Rig {
+fn start_halting(sync: SyncMode, gated: bool, halts: Option<HaltReason>) -> Rig {
     start_with(sync, gated, halts, |host| spawn(host.run()))
 }
 
-type End = tenure_rt::JoinHandle<Result<(), HostError>>;
+type HostTask = tenure_rt::JoinHandle<Result<(), HostError>>;
 
 pub(crate) fn start_with(
     sync: SyncMode,
     gated: bool,
-    halts: Option<Halt>,
-    run: impl FnOnce(Host<Script, Disk, Words>) -> End,
+    halts: Option<HaltReason>,
+    run: impl FnOnce(Host<Script, Disk, RecordingPeers>) -> HostTask,
 ) -> Rig {
     let events = Events::default();
     let (let_sync, gate) = channel();
@@ -312,7 +312,7 @@ pub(crate) fn start_with(
     };
     let (sender, inbox) = NodeSender::new();
     let me = NodeId::new(1);
-    let words = Words(events.clone());
+    let words = RecordingPeers(events.clone());
     let host = Host::new(
         node,
         log,
@@ -338,7 +338,7 @@ pub(crate) fn start_with(
 }
 
 pub(crate) async fn caller(rig: &Rig) -> Conn {
-    let ears = Box::new(Ears(rig.events.clone()));
+    let ears = Box::new(RecordingReplies(rig.events.clone()));
     rig.sender.open(ears).await.expect("the host runs")
 }
 
@@ -347,12 +347,12 @@ pub(crate) fn request() -> Request {
         zone: ZoneId::new(0),
         principal: Principal::Local,
         on_behalf_of: None,
-        client: Client::None,
+        client: RetryIdentity::None,
         trace: TraceId::default(),
         from: None,
         claimant: None,
-        timing: Timing::default(),
-        ask: Ask::Me,
+        timing: RequestTiming::default(),
+        ask: ClientRequest::Me,
     }
 }
 

@@ -24,7 +24,7 @@ const CONNECT_PATIENCE: Duration = Duration::from_secs(1);
 
 /// An HTTP request.
 #[derive(Clone, Copy, Debug)]
-pub struct Ask<'a> {
+pub struct HttpRequest<'a> {
     /// The method, such as `GET`.
     pub method: &'static str,
     /// The path with its query, already escaped.
@@ -43,11 +43,11 @@ pub struct Ask<'a> {
     pub sent_after: Option<u64>,
 }
 
-impl Ask<'_> {
+impl HttpRequest<'_> {
     /// A `GET` request without a form.
     #[must_use]
-    pub const fn get(path: &str) -> Ask<'_> {
-        Ask {
+    pub const fn get(path: &str) -> HttpRequest<'_> {
+        HttpRequest {
             method: "GET",
             path,
             form: &[],
@@ -124,9 +124,13 @@ pub fn is_answer_lost(error: &io::Error) -> bool {
 /// # Errors
 ///
 /// No server answers, or the answer is not HTTP with JSON.
-pub async fn ask_at(dialer: &Dialer, name: &str, ask: &Ask<'_>) -> io::Result<(u16, Value)> {
+pub async fn ask_at(
+    dialer: &Dialer,
+    name: &str,
+    ask: &HttpRequest<'_>,
+) -> io::Result<(u16, Value)> {
     let addresses = resolve_all(name).await?;
-    let mut ask = Ask {
+    let mut ask = HttpRequest {
         sent_after: (ask.method != "GET").then_some(0),
         ..*ask
     };
@@ -149,7 +153,7 @@ pub async fn ask_at(dialer: &Dialer, name: &str, ask: &Ask<'_>) -> io::Result<(u
 pub async fn ask_there(
     dialer: &Dialer,
     (address, host): (SocketAddr, &str),
-    ask: &Ask<'_>,
+    ask: &HttpRequest<'_>,
 ) -> io::Result<(u16, Value)> {
     ask_on(dialer.connect(address).await?, host, ask).await
 }
@@ -166,7 +170,11 @@ async fn connect(dialer: &Dialer, addresses: &[SocketAddr]) -> io::Result<Stream
 /// # Errors
 ///
 /// No server answers, or the answer is not HTTP.
-pub async fn text_at(dialer: &Dialer, name: &str, ask: &Ask<'_>) -> io::Result<(u16, String)> {
+pub async fn text_at(
+    dialer: &Dialer,
+    name: &str,
+    ask: &HttpRequest<'_>,
+) -> io::Result<(u16, String)> {
     let stream = connect(dialer, &resolve_all(name).await?).await?;
     let mut answer = Download::on(stream, ask.with_form(name)?).await?;
     let body = answer.rest().await?;
@@ -182,7 +190,7 @@ impl Download {
     /// # Errors
     ///
     /// No server answers, or the answer is not HTTP.
-    pub async fn begin(dialer: &Dialer, name: &str, ask: &Ask<'_>) -> io::Result<Self> {
+    pub async fn begin(dialer: &Dialer, name: &str, ask: &HttpRequest<'_>) -> io::Result<Self> {
         let stream = connect(dialer, &resolve_all(name).await?).await?;
         Self::on(stream, ask.with_form(name)?).await
     }
@@ -278,19 +286,24 @@ fn broken(error: hyper::Error) -> io::Error {
 /// # Errors
 ///
 /// The connection breaks, or the answer is not HTTP.
-pub async fn post_json(stream: Stream, host: &str, ask: &Ask<'_>, json: &str) -> io::Result<u16> {
+pub async fn post_json(
+    stream: Stream,
+    host: &str,
+    ask: &HttpRequest<'_>,
+    json: &str,
+) -> io::Result<u16> {
     let request = ask.with_body(host, "application/json", json.to_owned())?;
     Ok(Download::on(stream, request).await?.status())
 }
 
-async fn ask_on(stream: Stream, host: &str, ask: &Ask<'_>) -> io::Result<(u16, Value)> {
+async fn ask_on(stream: Stream, host: &str, ask: &HttpRequest<'_>) -> io::Result<(u16, Value)> {
     let answer = Download::on(stream, ask.with_form(host)?).await?;
     Ok((answer.status(), answer.document().await?))
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{Ask, ask_at, connect, escaped};
+    use super::{HttpRequest, ask_at, connect, escaped};
     use bytes::BytesMut;
     use std::net::{Ipv4Addr, SocketAddr};
     use tenure_rt::net::{Dialer, Listener};
@@ -327,7 +340,7 @@ mod tests {
                 drop(stream.read(&mut BytesMut::new()).await);
                 drop(stream.write_all(&mut BytesMut::from(answer)).await);
             }));
-            ask_at(&Dialer::PLAIN, &at, &Ask::get("/")).await
+            ask_at(&Dialer::PLAIN, &at, &HttpRequest::get("/")).await
         });
         match read.expect("there is a runtime") {
             Ok((status, document)) => format!("{status} {document}"),
@@ -364,7 +377,7 @@ mod tests {
 
     #[test]
     fn a_change_names_what_was_seen() {
-        let ask = Ask {
+        let ask = HttpRequest {
             method: "PATCH",
             path: "/v1/config",
             form: &[("by", "ann b")],

@@ -2,23 +2,23 @@
 
 use crate::client::escaped;
 use crate::metrics::HttpMetrics;
-use crate::request::authentication::Certificate;
+use crate::request::authentication::ClientCertificate;
 use crate::request::credentials::on_behalf_of;
 use crate::request::cursor::Cursors;
-use crate::request::head::{Head, InZone, single};
+use crate::request::head::{RequestHead, RequestZone, single};
 use crate::request::keys;
 use crate::request::params::Params;
 use crate::request::path::decoded;
-use crate::request::trace::TraceIds;
+use crate::request::trace::TraceIdGenerator;
 use crate::response::explain;
-use crate::response::memory_limit::AnswerLimit;
+use crate::response::memory_limit::ResponseMemoryLimit;
 use crate::response::problem::Problem;
-use crate::state::event_cache::Pages;
+use crate::state::event_cache::EventPageCache;
 use crate::state::gateway::{Call, Gateway, NoAnswer};
-use crate::state::keyring::Keyrings;
-use crate::state::liveness::Pulse;
-use crate::state::round_robin::Turns;
-use crate::state::status_cache::Survey;
+use crate::state::keyring::SharedKeyring;
+use crate::state::liveness::LivenessProbe;
+use crate::state::round_robin::RoundRobin;
+use crate::state::status_cache::StatusCache;
 use crate::transport::disconnect::CountGuard;
 use bytes::Bytes;
 use http::HeaderMap;
@@ -32,15 +32,15 @@ use tenure_core::base::time::HostTime;
 use tenure_core::base::token::{Bound, Token, TokenText};
 use tenure_core::base::values;
 use tenure_core::config::{Config, Identity, Principal};
-use tenure_core::node::input::{Ask, Query, Request, Timing};
+use tenure_core::node::input::{ClientRequest, Query, Request, RequestTiming};
 use tenure_core::node::output::{Failure, Reply};
 use tenure_core::protocol::answer::{Answer, Refusal};
-use tenure_core::protocol::command::Client;
+use tenure_core::protocol::command::RetryIdentity;
 use tenure_core::protocol::key::Key;
 use tenure_core::query::ItemView;
-use tenure_host::Published;
+use tenure_host::PublishedConfig;
 use tenure_rt::net::Dialer;
-use tenure_rt::tls::{Given, User};
+use tenure_rt::tls::{AuthenticatedUser, OperatorCerts};
 
 /// How much longer than its `wait` a request waits for the log to end the wait. The log takes
 /// longer only if there is no quorum.
@@ -51,7 +51,7 @@ const NO_ZONE: ZoneId = ZoneId::new(u32::MAX);
 /// The state of this server, which all requests share.
 pub(crate) struct AppState {
     pub(crate) gateway: Arc<Gateway>,
-    pub(crate) config: Published,
+    pub(crate) config: PublishedConfig,
     /// The first configuration of the cluster, for servers that join.
     pub(crate) genesis: Bytes,
     /// The address of this server for its peers.
@@ -59,20 +59,20 @@ pub(crate) struct AppState {
     /// Connects to other servers.
     pub(crate) dialer: Dialer,
     /// The data that is derived from the token key.
-    pub(crate) keyring: Keyrings,
+    pub(crate) keyring: SharedKeyring,
     /// The certificates that an operator provided.
-    pub(crate) given: Given,
+    pub(crate) given: OperatorCerts,
     pub(crate) snapshot_path: SnapshotPath,
     pub(crate) metrics: HttpMetrics,
-    pub(crate) trace_ids: TraceIds,
-    pub(crate) survey: Survey,
+    pub(crate) trace_ids: TraceIdGenerator,
+    pub(crate) survey: StatusCache,
     /// Pages of events that listeners share.
-    pub(crate) pages: Pages,
-    pub(crate) answer_limit: AnswerLimit,
-    pub(crate) turns: Turns,
+    pub(crate) pages: EventPageCache,
+    pub(crate) answer_limit: ResponseMemoryLimit,
+    pub(crate) turns: RoundRobin,
     /// [`WAIT_MARGIN`], or a shorter time in tests.
     pub(crate) wait_margin: Duration,
-    pub(crate) pulse: Pulse,
+    pub(crate) pulse: LivenessProbe,
     /// The maximum number of connections.
     pub(crate) places_max: usize,
 }
@@ -81,7 +81,7 @@ pub(crate) struct AppState {
 #[derive(Clone)]
 pub(crate) struct Context {
     state: Arc<AppState>,
-    head: Arc<Head>,
+    head: Arc<RequestHead>,
     /// The position of the name in the path.
     name: Range<usize>,
     /// The lock that the address names.
@@ -108,7 +108,7 @@ impl Context {
     /// lock is checked before all fields, since a misspelled verb looks like a part of it.
     pub(crate) fn new(
         state: Arc<AppState>,
-        mut head: Head,
+        mut head: RequestHead,
         name: Range<usize>,
     ) -> Result<Self, Problem> {
         let path = head.parts.uri.path();
@@ -234,16 +234,16 @@ impl Context {
     pub(crate) fn zone(&self) -> ZoneId {
         match self.head.zone {
             None => ZoneId::new(0),
-            Some(InZone::Known(zone)) => zone,
-            Some(InZone::Unknown(_)) => NO_ZONE,
+            Some(RequestZone::Known(zone)) => zone,
+            Some(RequestZone::Unknown(_)) => NO_ZONE,
         }
     }
 
     /// The name of the zone in the address, if that does not exist.
     fn elsewhere(&self) -> Option<&str> {
         match &self.head.zone {
-            Some(InZone::Unknown(name)) => Some(name),
-            Some(InZone::Known(_)) | None => None,
+            Some(RequestZone::Unknown(name)) => Some(name),
+            Some(RequestZone::Known(_)) | None => None,
         }
     }
 
@@ -252,7 +252,7 @@ impl Context {
     }
 
     /// The identity that the connection proved.
-    pub(crate) fn user(&self) -> User {
+    pub(crate) fn user(&self) -> AuthenticatedUser {
         self.head.source.user()
     }
 
@@ -267,8 +267,8 @@ impl Context {
     }
 
     /// The client's certificate. Answers that continue end when it is no longer valid.
-    pub(crate) fn certificate(&self) -> Certificate {
-        Certificate::of(self.principal(), &self.head.source)
+    pub(crate) fn certificate(&self) -> ClientCertificate {
+        ClientCertificate::of(self.principal(), &self.head.source)
     }
 
     /// Counts the request as one that waits for a lock, until the result is dropped.
@@ -317,26 +317,34 @@ impl Context {
     /// node, nothing else would check this.
     pub(crate) async fn sees_everything(&self) -> Result<(), Problem> {
         if self.principal() != Principal::Local {
-            self.read(Ask::Stale(Query::Config)).await?;
+            self.read(ClientRequest::Stale(Query::Config)).await?;
         }
         Ok(())
     }
 
     /// Requests a change, and returns the result in the log.
-    pub(crate) async fn decide(&self, client: Client, ask: Ask) -> Result<(Answer, Slot), Problem> {
+    pub(crate) async fn decide(
+        &self,
+        client: RetryIdentity,
+        ask: ClientRequest,
+    ) -> Result<(Answer, Slot), Problem> {
         let mut call = self.call(client, ask)?;
         let (answer, _, slot) = decided(&mut call).await?;
         Ok((answer, slot))
     }
 
     /// Sends a query.
-    pub(crate) async fn read(&self, ask: Ask) -> Result<Reply, Problem> {
-        self.read_as(Client::None, ask).await
+    pub(crate) async fn read(&self, ask: ClientRequest) -> Result<Reply, Problem> {
+        self.read_as(RetryIdentity::None, ask).await
     }
 
     /// Sends a query, or a request of `client` that is only to be explained.
-    pub(crate) async fn read_as(&self, client: Client, ask: Ask) -> Result<Reply, Problem> {
-        if let Ask::Read(query) | Ask::Stale(query) = &ask
+    pub(crate) async fn read_as(
+        &self,
+        client: RetryIdentity,
+        ask: ClientRequest,
+    ) -> Result<Reply, Problem> {
+        if let ClientRequest::Read(query) | ClientRequest::Stale(query) = &ask
             && query.is_list()
             && let Some(permit) = self.head.source.page_permit()
             && !permit.acquire().await
@@ -353,7 +361,11 @@ impl Context {
     }
 
     /// Sends a request to the node.
-    pub(crate) fn call(&self, client: Client, ask: Ask) -> Result<Call<'_>, Problem> {
+    pub(crate) fn call(
+        &self,
+        client: RetryIdentity,
+        ask: ClientRequest,
+    ) -> Result<Call<'_>, Problem> {
         let ask = match self.explains {
             true => explain::instead_of(ask),
             false => ask,
@@ -367,13 +379,13 @@ impl Context {
             trace: self.trace(),
             from: self.from(),
             claimant: self.claimant.clone(),
-            timing: Timing {
+            timing: RequestTiming {
                 arrived: self.arrived,
                 sent_after: sent_after(self.headers())?,
                 follows: self.follows,
             },
             ask: match self.elsewhere() {
-                Some(zone) => Ask::Elsewhere {
+                Some(zone) => ClientRequest::Elsewhere {
                     zone: zone.into(),
                     ask: Box::new(ask),
                 },
@@ -394,12 +406,12 @@ fn sent_after(headers: &HeaderMap) -> Result<Option<Slot>, Problem> {
 }
 
 /// What the holder of a grant gets with it: the token, and the item if it holds a channel.
-pub(crate) type Held = (TokenText, Option<Box<ItemView>>);
-pub(crate) type Decided = (Answer, Option<Held>, Slot);
-type Heard = (Answer, Option<Token>, Option<Box<ItemView>>, Slot);
+pub(crate) type HolderPayload = (TokenText, Option<Box<ItemView>>);
+pub(crate) type AnswerWithToken = (Answer, Option<HolderPayload>, Slot);
+type AnswerWithSecret = (Answer, Option<Token>, Option<Box<ItemView>>, Slot);
 
 /// The next answer of the log, with the token if it is a grant.
-pub(crate) async fn decided(call: &mut Call<'_>) -> Result<Decided, Problem> {
+pub(crate) async fn decided(call: &mut Call<'_>) -> Result<AnswerWithToken, Problem> {
     let (answer, token, item, slot) = heard(call).await?;
     let text = match (&answer, token) {
         (Answer::Granted(grant), Some(token)) => Some(TokenText {
@@ -413,7 +425,7 @@ pub(crate) async fn decided(call: &mut Call<'_>) -> Result<Decided, Problem> {
 }
 
 /// The next answer of the log, with the secret and the item that belong to it.
-pub(crate) async fn heard(call: &mut Call<'_>) -> Result<Heard, Problem> {
+pub(crate) async fn heard(call: &mut Call<'_>) -> Result<AnswerWithSecret, Problem> {
     match call.reply().await {
         Ok(Reply::Decided {
             answer,

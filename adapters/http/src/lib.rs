@@ -27,9 +27,9 @@ mod ui;
 
 pub use context::SnapshotPath;
 pub use handlers::health::readiness::OnReadiness;
-pub use request::authentication::Secure;
-pub use serve::{ServeError, Served, check_address, serve, wait};
-pub use state::keyring::{Keyring, Keyrings, name_of};
+pub use request::authentication::ClusterTlsInfo;
+pub use serve::{HttpServerConfig, ServeError, check_address, serve, wait};
+pub use state::keyring::{Keyring, SharedKeyring, name_of};
 
 #[cfg(test)]
 mod tests;

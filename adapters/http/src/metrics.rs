@@ -5,7 +5,7 @@ use http::StatusCode;
 use prometheus::{IntCounterVec, Opts, Registry};
 use std::time::Duration;
 use tenure_core::base::time::HostTime;
-use tenure_host::Seldom;
+use tenure_host::LogRateLimiter;
 use tenure_host::metrics::shown;
 use tenure_rt::clock;
 
@@ -15,7 +15,7 @@ pub(crate) struct HttpMetrics {
     began: HostTime,
     responses: IntCounterVec,
     /// Limits how often failures are logged.
-    pub(crate) failures: Seldom,
+    pub(crate) failures: LogRateLimiter,
 }
 
 impl HttpMetrics {
@@ -25,7 +25,7 @@ impl HttpMetrics {
             responses: shown(&registry, IntCounterVec::new(responses, &["status"])),
             registry,
             began: clock::now(),
-            failures: Seldom::default(),
+            failures: LogRateLimiter::default(),
         }
     }
 

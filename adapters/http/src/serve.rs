@@ -4,15 +4,15 @@ use crate::api::router::Router;
 use crate::context::{AppState, SnapshotPath, WAIT_MARGIN};
 use crate::handlers::health::readiness::{self, OnReadiness};
 use crate::metrics::HttpMetrics;
-use crate::request::trace::TraceIds;
-use crate::response::memory_limit::AnswerLimit;
+use crate::request::trace::TraceIdGenerator;
+use crate::response::memory_limit::ResponseMemoryLimit;
 use crate::serve::connection::{IDLE_TIMEOUT, connection, protocols};
-use crate::state::event_cache::Pages;
+use crate::state::event_cache::EventPageCache;
 use crate::state::gateway::Gateway;
-use crate::state::keyring::Keyrings;
-use crate::state::liveness::{HANGS_AFTER, Pulse};
-use crate::state::round_robin::Turns;
-use crate::state::status_cache::Survey;
+use crate::state::keyring::SharedKeyring;
+use crate::state::liveness::{HANGS_AFTER, LivenessProbe};
+use crate::state::round_robin::RoundRobin;
+use crate::state::status_cache::StatusCache;
 use crate::transport::body::Body;
 use crate::transport::request_source::Source;
 use bytes::Bytes;
@@ -28,11 +28,11 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tenure_host::metrics::ConnectionRefusal;
-use tenure_host::{NodeSender, Published, Stopped};
+use tenure_host::{NodeSender, PublishedConfig, Stopped};
 use tenure_rt::connection_limit::{ConnectionLimit, ConnectionPermit};
-use tenure_rt::net::{Dialer, Greeted, Incoming, Listener, Stream, is_local};
+use tenure_rt::net::{Dialer, HandshakeOutcome, Incoming, Listener, Stream, is_local};
 use tenure_rt::sync::watch;
-use tenure_rt::tls::Given;
+use tenure_rt::tls::OperatorCerts;
 use tenure_rt::{clock, select, spawn};
 
 pub(crate) mod connection;
@@ -81,9 +81,9 @@ pub const fn check_address(address: SocketAddr) -> Result<(), ServeError> {
 }
 
 /// What the HTTP server needs.
-pub struct Served {
+pub struct HttpServerConfig {
     /// The configuration, as the node publishes it.
-    pub config: Published,
+    pub config: PublishedConfig,
     /// The first configuration of the cluster.
     pub genesis: Bytes,
     /// The connection to the node.
@@ -93,11 +93,11 @@ pub struct Served {
     /// The address of this server for its peers.
     pub peer: String,
     /// The data that is derived from the token key.
-    pub keyring: Keyrings,
+    pub keyring: SharedKeyring,
     /// Connects to other servers.
     pub dialer: Dialer,
     /// The certificates that an operator provided.
-    pub given: Given,
+    pub given: OperatorCerts,
     /// The metrics for `/metrics`.
     pub registry: Registry,
     /// Finds the snapshots for backups.
@@ -112,7 +112,7 @@ pub struct Served {
 /// # Errors
 ///
 /// The address is not loopback, or the server is stopping already.
-pub async fn serve(listener: Listener, served: Served) -> Result<(), ServeError> {
+pub async fn serve(listener: Listener, served: HttpServerConfig) -> Result<(), ServeError> {
     let (sender, places) = (served.sender, served.places);
     if !listener.speaks_tls() {
         check_address(listener.local_addr()?)?;
@@ -132,13 +132,13 @@ pub async fn serve(listener: Listener, served: Served) -> Result<(), ServeError>
         given: served.given,
         snapshot_path: served.snapshot_path,
         metrics: HttpMetrics::new(served.registry),
-        trace_ids: TraceIds::default(),
-        survey: Survey::default(),
-        pages: Pages::default(),
-        answer_limit: AnswerLimit::new(),
-        turns: Turns::default(),
+        trace_ids: TraceIdGenerator::default(),
+        survey: StatusCache::default(),
+        pages: EventPageCache::default(),
+        answer_limit: ResponseMemoryLimit::new(),
+        turns: RoundRobin::default(),
         wait_margin: WAIT_MARGIN,
-        pulse: Pulse::new(HANGS_AFTER),
+        pulse: LivenessProbe::new(HANGS_AFTER),
         places_max: max,
     });
     if let Some(report) = served.on_readiness {
@@ -175,8 +175,10 @@ pub async fn serve(listener: Listener, served: Served) -> Result<(), ServeError>
 /// Serves one connection. Returns false if the client did not speak HTTP.
 async fn greeted(incoming: Incoming, from: SocketAddr, router: Router) -> bool {
     match incoming.greet_unless(PLAIN_PROBE).await {
-        Ok(Greeted::Client(stream)) => connection(stream, from, router, IDLE_TIMEOUT).await,
-        Ok(Greeted::Exempt(stream)) => {
+        Ok(HandshakeOutcome::Client(stream)) => {
+            connection(stream, from, router, IDLE_TIMEOUT).await
+        }
+        Ok(HandshakeOutcome::Exempt(stream)) => {
             let answered = Box::pin(answer_probe(stream, router));
             clock::timeout(BRIEF_PATIENCE, answered)
                 .await
@@ -240,8 +242,8 @@ fn answer_once(
     drop(spawn(async move {
         let served = async {
             let stream = match incoming.for_one_answer().greet_unless(PLAIN_PROBE).await? {
-                Greeted::Client(stream) => stream,
-                Greeted::Exempt(stream) => return answer_probe(stream, router).await,
+                HandshakeOutcome::Client(stream) => stream,
+                HandshakeOutcome::Exempt(stream) => return answer_probe(stream, router).await,
             };
             let caller = stream.caller().clone();
             let service = service_fn(move |request: Request<IncomingBody>| {

@@ -7,7 +7,7 @@
 use crate::request::head::check_head;
 use crate::request::keys::to_hex;
 use crate::response::document::with_headers;
-use crate::response::problem::{Answered, Problem};
+use crate::response::problem::{HandlerResult, Problem};
 use crate::transport::body::{Body, Response};
 use http::header::{
     CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, ETAG, IF_NONE_MATCH, LOCATION,
@@ -70,12 +70,12 @@ pub(crate) fn home() -> Response {
 }
 
 /// `GET /ui`: the page of the dashboard.
-pub(crate) fn page(head: &Parts) -> Answered {
+pub(crate) fn page(head: &Parts) -> HandlerResult {
     answer(&FILES[0], head)
 }
 
 /// `GET /ui/{file}`: a file of the dashboard.
-pub(crate) fn file(head: &Parts) -> Answered {
+pub(crate) fn file(head: &Parts) -> HandlerResult {
     let name = head.uri.path().strip_prefix("/ui/");
     match FILES.iter().find(|file| Some(file.name) == name) {
         Some(file) => answer(file, head),
@@ -83,7 +83,7 @@ pub(crate) fn file(head: &Parts) -> Answered {
     }
 }
 
-fn answer(file: &Asset, head: &Parts) -> Answered {
+fn answer(file: &Asset, head: &Parts) -> HandlerResult {
     check_head(head)?;
     let fixed = [
         (CONTENT_TYPE, file.kind()),

@@ -25,7 +25,7 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 const STEP: Duration = Duration::from_millis(500);
 
 /// The last readings of the clocks, and the suspended time that is not counted yet.
-struct Longer {
+struct SuspendAwareClock {
     boot: HostTime,
     wall: Duration,
     now: HostTime,
@@ -33,7 +33,7 @@ struct Longer {
     steps: u64,
 }
 
-impl Longer {
+impl SuspendAwareClock {
     const fn begin(boot: HostTime, wall: Duration) -> Self {
         Self {
             boot,
@@ -60,15 +60,15 @@ impl Longer {
 
 /// Reads the clocks. The whole process shares one time, so that a guard and the task that renews it
 /// agree.
-fn read<T>(what: impl FnOnce(&Longer) -> T) -> T {
-    static LONGER: Mutex<Option<Longer>> = Mutex::new(None);
+fn read<T>(what: impl FnOnce(&SuspendAwareClock) -> T) -> T {
+    static LONGER: Mutex<Option<SuspendAwareClock>> = Mutex::new(None);
     if cfg!(madsim) {
         // In the simulator both clocks are the same and make no steps, and its runs share no state.
-        return what(&Longer::begin(clock::now(), Duration::ZERO));
+        return what(&SuspendAwareClock::begin(clock::now(), Duration::ZERO));
     }
     let mut longer = crate::lock(&LONGER);
     let (boot, wall) = (clock::now(), clock::since_1970());
-    let longer = longer.get_or_insert_with(|| Longer::begin(boot, wall));
+    let longer = longer.get_or_insert_with(|| SuspendAwareClock::begin(boot, wall));
     longer.read(boot, wall);
     what(longer)
 }

@@ -2,7 +2,7 @@
 
 use crate::clock;
 use crate::tls::{
-    AuthorityId, Connector, PeerIdentity, TlsAcceptor, TlsStream, User, speaks_no_tls,
+    AuthenticatedUser, AuthorityId, Connector, PeerIdentity, TlsAcceptor, TlsStream, speaks_no_tls,
 };
 use bytes::{Buf, BytesMut};
 use std::future::poll_fn;
@@ -70,7 +70,7 @@ impl Incoming {
             return Ok(Stream::plain(self.inner));
         };
         if tls.admits_without_tls(&self.inner).await? {
-            let anonymous = PeerIdentity::always(User::Anonymous);
+            let anonymous = PeerIdentity::always(AuthenticatedUser::Anonymous);
             return Ok(Stream::new(PlainOrTls::Plain(self.inner), anonymous));
         }
         let handshake = Box::pin(TlsStream::accept(self.inner, &tls));
@@ -82,16 +82,16 @@ impl Incoming {
     /// # Errors
     ///
     /// As for [`Incoming::greet`].
-    pub async fn greet_unless(self, start: &[u8]) -> io::Result<Greeted> {
+    pub async fn greet_unless(self, start: &[u8]) -> io::Result<HandshakeOutcome> {
         let is_exempt = match &self.tls {
             Some(tls) => tls.receives_plain(&self.inner, start).await?,
             None => false,
         };
         if !is_exempt {
-            return self.greet().await.map(Greeted::Client);
+            return self.greet().await.map(HandshakeOutcome::Client);
         }
-        let anonymous = PeerIdentity::always(User::Anonymous);
-        Ok(Greeted::Exempt(Stream::new(
+        let anonymous = PeerIdentity::always(AuthenticatedUser::Anonymous);
+        Ok(HandshakeOutcome::Exempt(Stream::new(
             PlainOrTls::Plain(self.inner),
             anonymous,
         )))
@@ -99,7 +99,7 @@ impl Incoming {
 }
 
 /// The result of [`Incoming::greet_unless`].
-pub enum Greeted {
+pub enum HandshakeOutcome {
     /// A client that speaks the protocol of the port.
     Client(Stream),
     /// A client without TLS at a port with TLS. Nothing secret may be sent to it.
@@ -371,7 +371,10 @@ impl Stream {
     }
 
     fn plain(socket: TcpStream) -> Self {
-        Self::new(PlainOrTls::Plain(socket), PeerIdentity::always(User::Local))
+        Self::new(
+            PlainOrTls::Plain(socket),
+            PeerIdentity::always(AuthenticatedUser::Local),
+        )
     }
 
     fn tls((session, caller): (TlsStream, PeerIdentity)) -> Self {

@@ -33,11 +33,11 @@ type BlockingLookup = dyn Fn(&str) -> io::Result<Vec<SocketAddr>> + Send + Sync;
 /// Runs at most one look-up for each host at a time.
 struct Resolver {
     lookup: Box<BlockingLookup>,
-    hosts: Mutex<BTreeMap<String, Host>>,
+    hosts: Mutex<BTreeMap<String, HostLookup>>,
 }
 
 #[derive(Default)]
-struct Host {
+struct HostLookup {
     running: Option<watch::Receiver<Option<LookupResult>>>,
     /// The result of the last look-up if it succeeded, and when it expires.
     previous: Option<(Vec<SocketAddr>, HostTime)>,
@@ -90,7 +90,7 @@ impl Resolver {
         thread.spawn(move || {
             let result = (resolver.lookup)(&name).map_err(Arc::new);
             let expires = clock::now().plus(RESULT_LIFETIME);
-            let host = Host {
+            let host = HostLookup {
                 running: None,
                 previous: result.clone().ok().map(|addresses| (addresses, expires)),
             };
@@ -156,7 +156,7 @@ mod tests {
     #[test]
     fn an_old_result_is_not_used() {
         let (resolver, _answers) = resolver();
-        let host = Host {
+        let host = HostLookup {
             running: None,
             previous: Some((address(1), clock::now())),
         };

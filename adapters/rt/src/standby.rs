@@ -18,11 +18,11 @@ use std::task::Poll;
 mod threads;
 
 /// A call that may block.
-pub type Call = Box<dyn FnOnce() + Send>;
+pub type BlockingCall = Box<dyn FnOnce() + Send>;
 
 thread_local! {
     /// `Some` while the main thread polls the future of [`block_on`], with the call that waits.
-    static NEXT_CALL: RefCell<Option<Option<Call>>> = const { RefCell::new(None) };
+    static NEXT_CALL: RefCell<Option<Option<BlockingCall>>> = const { RefCell::new(None) };
 }
 
 /// Like [`crate::block_on`], for a `main` that uses [`submit`].
@@ -56,7 +56,7 @@ pub fn block_on<F: Future<Output: Send> + Send>(main: F) -> io::Result<F::Output
 /// # Errors
 ///
 /// Returns the call if the caller is not part of that future, or if another call waits or runs.
-pub fn submit(call: Call) -> Result<(), Call> {
+pub fn submit(call: BlockingCall) -> Result<(), BlockingCall> {
     NEXT_CALL.with_borrow_mut(|next| match next {
         Some(free @ None) => {
             *free = Some(call);

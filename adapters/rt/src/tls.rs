@@ -18,10 +18,10 @@ mod verifier;
 mod x509;
 
 pub use authority::{Authorities, AuthorityId, IssueError};
-pub use operator_certs::{Given, GivenError};
-pub use peer_identity::{PeerIdentity, User};
-pub use pinned_clients::Enrolled;
-pub use public_roots::OutsideError;
+pub use operator_certs::{CertError, OperatorCerts};
+pub use peer_identity::{AuthenticatedUser, PeerIdentity};
+pub use pinned_clients::PinnedCertificate;
+pub use public_roots::ExternalTlsError;
 pub(crate) use stream::TlsStream;
 
 use authority::RenewingCertificate;
@@ -36,7 +36,7 @@ use rustls::{ClientConfig, ConfigBuilder, ServerConfig, SignatureScheme, version
 use std::fmt::{self, Debug, Formatter};
 use std::io;
 use std::sync::{Arc, LazyLock};
-use verifier::{Believed, CertificateRole, Clients, ServerVerifier};
+use verifier::{CertificateRole, ClientVerifier, ServerVerifier, TrustedAuthorities};
 
 /// The cryptographic algorithms.
 fn provider() -> &'static Arc<CryptoProvider> {
@@ -62,9 +62,9 @@ fn algorithms() -> &'static WebPkiSupportedAlgorithms {
 
 /// The certificate of this process, which is renewed before it expires.
 #[derive(Clone, Debug)]
-pub struct OwnCertificate(Arc<RenewingCertificate>);
+pub struct LocalCertificate(Arc<RenewingCertificate>);
 
-impl OwnCertificate {
+impl LocalCertificate {
     /// The identity of a server of the cluster. `hosts` are names and addresses that other clients
     /// may use for it.
     ///
@@ -91,12 +91,12 @@ impl OwnCertificate {
 /// Selects the certificate for a client. Tenure's own clients ask for a certain name, and get the
 /// one of the cluster's authority. All others get the operator's certificate, if there is one.
 #[derive(Debug)]
-struct Certificates {
-    own: OwnCertificate,
-    given: Given,
+struct CertificateSelector {
+    own: LocalCertificate,
+    given: OperatorCerts,
 }
 
-impl ResolvesServerCert for Certificates {
+impl ResolvesServerCert for CertificateSelector {
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
         let is_ours = hello.server_name() == Some(CertificateRole::Server.host());
         let given = self.given.pair().filter(|_| !is_ours);
@@ -104,7 +104,7 @@ impl ResolvesServerCert for Certificates {
     }
 }
 
-impl ResolvesClientCert for OwnCertificate {
+impl ResolvesClientCert for LocalCertificate {
     fn resolve(&self, _: &[&[u8]], _: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
         Some(self.0.now())
     }
@@ -137,17 +137,17 @@ pub struct TlsAcceptor {
 impl TlsAcceptor {
     /// For a port of this server. `given` contains the certificates that an operator provided
     /// besides the server's own.
-    pub fn new(server: &OwnCertificate, given: &Given, port: Port) -> Self {
+    pub fn new(server: &LocalCertificate, given: &OperatorCerts, port: Port) -> Self {
         let authorities = server.0.authorities.clone();
-        let clients = Clients {
-            believed: Believed::Own(authorities.clone()),
+        let clients = ClientVerifier {
+            believed: TrustedAuthorities::Own(authorities.clone()),
             only_servers: port == Port::Peers,
         };
         let config = ServerConfig::builder_with_provider(Arc::clone(provider()))
             .with_protocol_versions(&[&version::TLS13])
             .expect("the algorithms are those of TLS 1.3")
             .with_client_cert_verifier(Arc::new(clients));
-        let mut config = config.with_cert_resolver(Arc::new(Certificates {
+        let mut config = config.with_cert_resolver(Arc::new(CertificateSelector {
             own: server.clone(),
             given: given.clone(),
         }));
@@ -204,8 +204,8 @@ impl Debug for Connector {
 impl Connector {
     /// Connects to servers of the cluster with this authority, as `me`. Without that, the client
     /// does not authenticate by a certificate.
-    pub fn new(authority: AuthorityId, me: Option<&OwnCertificate>) -> Self {
-        let config = Self::to(Believed::Named(authority));
+    pub fn new(authority: AuthorityId, me: Option<&LocalCertificate>) -> Self {
+        let config = Self::to(TrustedAuthorities::Named(authority));
         Self::of(match me {
             Some(me) => config.with_client_cert_resolver(Arc::new(me.clone())),
             None => config.with_no_client_auth(),
@@ -214,10 +214,10 @@ impl Connector {
 
     /// Connects to servers of the cluster that `me` belongs to. During a rotation of the token key
     /// both authorities are accepted.
-    pub fn within(me: &OwnCertificate) -> Self {
+    pub fn within(me: &LocalCertificate) -> Self {
         let authorities = me.0.authorities.clone();
-        let config = Self::to(Believed::Own(authorities.clone()));
-        let given = Given::default();
+        let config = Self::to(TrustedAuthorities::Own(authorities.clone()));
+        let given = OperatorCerts::default();
         Self {
             checker: Some(CertificateChecker { authorities, given }),
             ..Self::of(config.with_client_cert_resolver(Arc::new(me.clone())))
@@ -234,12 +234,12 @@ impl Connector {
         authority: AuthorityId,
         certificate: &[u8],
         key: &[u8],
-    ) -> Result<Self, GivenError> {
+    ) -> Result<Self, CertError> {
         let pair = Arc::new(SingleCertAndKey::from(operator_certs::pair(
             certificate,
             key,
         )?));
-        let config = Self::to(Believed::Named(authority));
+        let config = Self::to(TrustedAuthorities::Named(authority));
         Ok(Self::of(config.with_client_cert_resolver(pair)))
     }
 
@@ -247,13 +247,13 @@ impl Connector {
     #[must_use]
     pub fn to_cluster(&self, authority: AuthorityId) -> Self {
         let mut config = ClientConfig::clone(&self.config);
-        let servers = Arc::new(ServerVerifier(Believed::Named(authority)));
+        let servers = Arc::new(ServerVerifier(TrustedAuthorities::Named(authority)));
         // This is rustls's name for a custom verifier.
         config.dangerous().set_certificate_verifier(servers);
         Self::of(config)
     }
 
-    fn to(believed: Believed) -> ConfigBuilder<ClientConfig, WantsClientCert> {
+    fn to(believed: TrustedAuthorities) -> ConfigBuilder<ClientConfig, WantsClientCert> {
         ClientConfig::builder_with_provider(Arc::clone(provider()))
             .with_protocol_versions(&[&version::TLS13])
             .expect("the algorithms are those of TLS 1.3")

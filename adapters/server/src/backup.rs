@@ -11,15 +11,15 @@ use std::io::{self, BufReader, Read, Seek as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tenure_core::base::ids::{Fence, Seed};
-use tenure_core::config::Shared;
-use tenure_core::machine::snapshot::{Restore, RestoreError};
-use tenure_core::machine::{Limits, Machine, RestoreTimes, WrongClock};
+use tenure_core::config::SharedConfig;
+use tenure_core::machine::snapshot::{RestoreError, SnapshotRestorer};
+use tenure_core::machine::{Limits, Machine, RestoreClockError, RestoreTimes};
 use tenure_core::node::Secrets;
-use tenure_core::wal::backup::{BackupHeader, HEADER_BYTES, HeaderError, KeyMark};
+use tenure_core::wal::backup::{BackupHeader, HEADER_BYTES, HeaderError, KeyFingerprint};
 use tenure_core::wal::snapshot::{SnapshotDamage, SnapshotReader};
 use tenure_rt::clock;
 
-pub use offline::{SurvivorError, save_from};
+pub use offline::{OfflineBackupError, save_from};
 
 mod offline;
 mod summary;
@@ -45,7 +45,7 @@ enum BackupProblem {
     #[error(transparent)]
     Content(#[from] RestoreError),
     #[error(transparent)]
-    Clock(WrongClock),
+    Clock(RestoreClockError),
     #[error("{0}")]
     FromFuture(String),
 }
@@ -121,7 +121,7 @@ impl Backup {
     /// lost.
     pub(crate) fn restore(
         self,
-        genesis: &Shared,
+        genesis: &SharedConfig,
         secrets: &Secrets,
     ) -> Result<Machine, BackupError> {
         let mut losses = self.losses();
@@ -134,8 +134,8 @@ impl Backup {
         let successor = successor.map_err(|error| BackupError {
             path: self.path,
             problem: match error {
-                WrongClock::Behind => BackupProblem::FromFuture(from_future),
-                WrongClock::Ahead => BackupProblem::Clock(error),
+                RestoreClockError::Behind => BackupProblem::FromFuture(from_future),
+                RestoreClockError::Ahead => BackupProblem::Clock(error),
             },
         })?;
         for loss in losses {
@@ -146,8 +146,8 @@ impl Backup {
 }
 
 /// The mark of the first of these token keys.
-fn mark_of(secrets: &Secrets) -> KeyMark {
-    KeyMark::of(token_key::signer(&token_key::id(secrets)))
+fn mark_of(secrets: &Secrets) -> KeyFingerprint {
+    KeyFingerprint::of(token_key::signer(&token_key::id(secrets)))
 }
 
 /// Whether a file has other content than a backup, whole or damaged.
@@ -185,7 +185,7 @@ fn read(mut file: &File) -> Result<(BackupHeader, Machine), BackupProblem> {
     let header = BackupHeader::decode(&bytes)?;
     let mut reader = SnapshotReader::new(header.cluster, header.id, snapshot_bytes);
     let seed = Seed::new(getrandom::u64().map_err(io::Error::from)?);
-    let mut restore = Restore::new(header.id, Limits::default(), seed);
+    let mut restore = SnapshotRestorer::new(header.id, Limits::default(), seed);
     let mut progress = Progress::of_bytes("Checking the backup", Some(snapshot_bytes));
     while !reader.is_done() {
         bytes.resize(reader.wants()?, 0);

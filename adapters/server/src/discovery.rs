@@ -3,11 +3,11 @@
 use std::time::Duration;
 use tenure_core::base::ids::NodeId;
 use tenure_host::Status;
-use tenure_http::client::{Ask, ask_there};
+use tenure_http::client::{HttpRequest, ask_there};
 use tenure_rt::clock;
 use tenure_rt::net::{Dialer, resolve_all};
 use tenure_rt::sync::watch;
-use tenure_tcp::Finder;
+use tenure_tcp::DiscoveryHandle;
 
 /// How long one server may take to answer.
 const PATIENCE: Duration = Duration::from_secs(1);
@@ -18,7 +18,7 @@ const PAUSE: Duration = Duration::from_secs(1);
 /// addresses. Runs until this server stops.
 pub(crate) async fn members(
     (dialer, addresses): (Dialer, Vec<String>),
-    finder: Finder,
+    finder: DiscoveryHandle,
     mut status: watch::Receiver<Status>,
 ) {
     let is_lost = |status: &Status| status.leader.is_none();
@@ -33,10 +33,10 @@ pub(crate) async fn members(
 }
 
 /// Asks every address of a name, which may stand for several servers.
-async fn ask(dialer: &Dialer, name: &str, finder: &Finder) {
+async fn ask(dialer: &Dialer, name: &str, finder: &DiscoveryHandle) {
     let found = clock::timeout(PATIENCE, resolve_all(name)).await;
     for address in found.and_then(Result::ok).unwrap_or_default() {
-        let ask = Ask::get("/v1/server");
+        let ask = HttpRequest::get("/v1/server");
         let answer = clock::timeout(PATIENCE, ask_there(dialer, (address, name), &ask));
         let Some(Ok((200, server))) = answer.await else {
             continue;

@@ -16,10 +16,10 @@ use std::path::Path;
 use tenure_core::base::ids::{ClusterId, Incarnation, NodeId};
 use tenure_core::base::level::Level;
 use tenure_core::config::bootstrap::Bootstrap;
-use tenure_core::config::{Config, Member, Shared};
+use tenure_core::config::{Config, Member, SharedConfig};
 use tenure_core::machine::Machine;
 use tenure_core::node::Secrets;
-use tenure_disk::{DirectoryLock, Disk, DiskOptions, Owner};
+use tenure_disk::{DirectoryLock, DirectoryOwner, Disk, DiskOptions};
 use tenure_rt::net::{Dialer, Listener};
 use tenure_rt::select;
 use tenure_rt::sync::watch;
@@ -47,7 +47,7 @@ pub(crate) struct BootstrapListeners<'l> {
 pub(crate) async fn owner(
     settings: &Settings,
     lobby: BootstrapListeners<'_>,
-) -> Result<Owner, StartError> {
+) -> Result<DirectoryOwner, StartError> {
     let dir = &settings.data;
     if let Some(owner) = Disk::owner(dir)? {
         return with_data(settings, owner, &lobby.dialer).await;
@@ -90,7 +90,7 @@ pub(crate) async fn owner(
         ClusterSource::Remembered => return Err(StartError::Empty(dir.clone())),
     };
     let cluster = genesis.cluster();
-    let owner = Owner { cluster, node };
+    let owner = DirectoryOwner { cluster, node };
     // A server that joins learns the level from the log. Its cluster may still step back.
     let joins = matches!(settings.origin, ClusterSource::Join(_));
     let options = DiskOptions {
@@ -115,9 +115,9 @@ pub(crate) async fn owner(
 /// The expected owner of a data directory that belongs to `found`, if the settings fit it.
 async fn with_data(
     settings: &Settings,
-    found: Owner,
+    found: DirectoryOwner,
     dialer: &Dialer,
-) -> Result<Owner, StartError> {
+) -> Result<DirectoryOwner, StartError> {
     let dir = &settings.data;
     bootstrap_file::remove(dir);
     check_not_superseded(dir)?;
@@ -130,7 +130,7 @@ async fn with_data(
         {
             Ok(found)
         }
-        ClusterSource::Listed(config) | ClusterSource::Dev(config) => Ok(Owner {
+        ClusterSource::Listed(config) | ClusterSource::Dev(config) => Ok(DirectoryOwner {
             cluster: config.cluster(),
             node: config.me(),
         }),
@@ -153,7 +153,7 @@ pub(crate) fn known_key(settings: &Settings) -> Result<Option<Secrets>, TokenKey
 
 /// The first configuration and state of a new cluster, from a backup. The operator must provide a
 /// token key: with a new one that was made by mistake, no API key would work.
-fn restore(settings: &Settings, file: &Path) -> Result<(Shared, Machine), StartError> {
+fn restore(settings: &Settings, file: &Path) -> Result<(SharedConfig, Machine), StartError> {
     let backup = Backup::read(file)?;
     let no_key = || StartError::RestoreKey(settings.token_key.path().to_owned());
     let secrets = known_key(settings)?.ok_or_else(no_key)?;
@@ -202,12 +202,12 @@ fn random<const BYTES: usize>() -> io::Result<[u8; BYTES]> {
 }
 
 /// The first configuration of a cluster with this server as its only member.
-fn found_alone(cluster: ClusterId, member: &Member) -> Result<Shared, StartError> {
+fn found_alone(cluster: ClusterId, member: &Member) -> Result<SharedConfig, StartError> {
     let member = Member {
         node: FOUNDER,
         ..member.clone()
     };
-    Shared::genesis(cluster, vec![member]).map_err(StartError::Founder)
+    SharedConfig::genesis(cluster, vec![member]).map_err(StartError::Founder)
 }
 
 #[cfg(test)]

@@ -2,11 +2,11 @@
 
 use crate::console::catch_up;
 use crate::security::cert_folder::CertificateFolder;
-use crate::security::key_rotation::Rotation;
+use crate::security::key_rotation::KeyRotation;
 use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
-use tenure_http::{ServeError, Served};
+use tenure_http::{HttpServerConfig, ServeError};
 use tenure_rt::net::Listener;
 use tenure_rt::sync::{oneshot, watch};
 use tenure_rt::tls::TlsAcceptor;
@@ -16,24 +16,24 @@ use tenure_rt::{block_on, clock, select, spawn};
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The work of the HTTP thread when the server is ready.
-type HttpTasks = (Served, Rotation);
+type HttpTasks = (HttpServerConfig, KeyRotation);
 
 /// How to make handshakes: with TLS or without. None until this is known.
-type Greeting = Option<Option<TlsAcceptor>>;
+type HandshakeMode = Option<Option<TlsAcceptor>>;
 
 /// An HTTP listener before the server is ready.
-pub(crate) struct Web {
+pub(crate) struct HttpListener {
     /// How to make handshakes. Until this is known, connections wait.
-    greets: watch::Sender<Greeting>,
+    greets: watch::Sender<HandshakeMode>,
     serve: oneshot::Sender<HttpTasks>,
     waits: watch::Sender<String>,
     ended: oneshot::Receiver<()>,
 }
 
 /// A thread that serves HTTP. The channel carries no message, and closes when the thread ends.
-pub(crate) struct Serving(oneshot::Receiver<()>);
+pub(crate) struct HttpThread(oneshot::Receiver<()>);
 
-impl Web {
+impl HttpListener {
     /// Listens at `address`, and checks the certificates in `folder`. Both must not delay the node.
     pub(crate) async fn listen(
         address: SocketAddr,
@@ -81,15 +81,15 @@ impl Web {
     }
 
     /// Starts to serve requests, and to follow the file of the token key.
-    pub(crate) fn serve(self, served: Served, rotation: Rotation) -> Serving {
+    pub(crate) fn serve(self, served: HttpServerConfig, rotation: KeyRotation) -> HttpThread {
         if self.serve.send((served, rotation)).is_err() {
             tracing::error!("the HTTP thread has ended");
         }
-        Serving(self.ended)
+        HttpThread(self.ended)
     }
 }
 
-impl Serving {
+impl HttpThread {
     /// After the node has stopped, waits until all waiting clients have their answers.
     pub(crate) async fn end(self) {
         let ended = clock::timeout(CLOSE_TIMEOUT, self.0);
@@ -102,7 +102,7 @@ impl Serving {
 async fn run(
     address: SocketAddr,
     tell: oneshot::Sender<io::Result<()>>,
-    (mut greeting, what): (watch::Receiver<Greeting>, oneshot::Receiver<HttpTasks>),
+    (mut greeting, what): (watch::Receiver<HandshakeMode>, oneshot::Receiver<HttpTasks>),
     why: watch::Receiver<String>,
 ) -> io::Result<()> {
     let (told, listener) = match Listener::bind(address).await {

@@ -4,7 +4,7 @@
 //! address, it gets the same number, as long as that member has no vote. An observer that forgets
 //! its data does no harm to locks.
 
-use crate::security::Security;
+use crate::security::ServerTls;
 use crate::settings::{Join, JoinCredential};
 use crate::token_key::{self, text_in};
 use serde_json::Value;
@@ -15,12 +15,12 @@ use std::time::Duration;
 use tenure_core::base::ids::NodeId;
 use tenure_core::base::level::Level;
 use tenure_core::base::values::{Invitation, bare};
-use tenure_core::config::{ConfigRelation, Member, Shared};
+use tenure_core::config::{ConfigRelation, Member, SharedConfig};
 use tenure_core::node::Secrets;
-use tenure_http::client::{Ask, ask_there};
+use tenure_http::client::{HttpRequest, ask_there};
 use tenure_rt::clock;
 use tenure_rt::net::{Dialer, resolve_all};
-use tenure_rt::tls::{Given, IssueError, is_foreign};
+use tenure_rt::tls::{IssueError, OperatorCerts, is_foreign};
 
 /// How long to look for a member that answers.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -64,14 +64,13 @@ pub enum JoinError {
     NoAnswer(String),
 }
 
-/// The cluster's answer to a server that joins.
 #[derive(Debug)]
-pub(crate) struct Joined {
+pub(crate) struct JoinResponse {
     pub(crate) node: NodeId,
     /// The first configuration of the cluster.
-    pub(crate) genesis: Shared,
+    pub(crate) genesis: SharedConfig,
     /// The current configuration.
-    pub(crate) config: Shared,
+    pub(crate) config: SharedConfig,
     /// The token key of the cluster, if the answer contains it.
     pub(crate) token_key: Option<Secrets>,
     /// Whether an operator must still approve this server.
@@ -86,10 +85,10 @@ pub(crate) async fn join(
     member: &Member,
     ours: Option<&Secrets>,
     requires_keys: bool,
-) -> Result<Joined, JoinError> {
+) -> Result<JoinResponse, JoinError> {
     let proof = proof(how.proof.as_ref().ok_or(JoinError::Unproved)?)?;
     let dialer = match ours {
-        Some(secrets) => Security::new(secrets, member, requires_keys, Given::default())?
+        Some(secrets) => ServerTls::new(secrets, member, requires_keys, OperatorCerts::default())?
             .requiring_keys(requires_keys)
             .dialer(),
         None if proof.0 == "secret" => {
@@ -108,18 +107,18 @@ pub(crate) async fn join(
         ("location", &member.location),
         ("level", &level),
     ];
-    let ask = Ask {
+    let ask = HttpRequest {
         method: "POST",
         form: &form,
-        ..Ask::get("/v1/members:join")
+        ..HttpRequest::get("/v1/members:join")
     };
     let until = clock::now().plus(PATIENCE);
     let mut backoff = BACKOFF_MIN;
     loop {
         let last = match ask_all(&dialer, how, &ask, key_id.as_deref()).await? {
             Ok(joined) if ours.is_some() || joined.token_key.is_some() => return Ok(joined),
-            Ok(Joined { waits: false, .. }) => return Err(JoinError::NoKey),
-            Ok(Joined { node, .. }) => {
+            Ok(JoinResponse { waits: false, .. }) => return Err(JoinError::NoKey),
+            Ok(JoinResponse { node, .. }) => {
                 format!("server {node} waits for approval: run `tenure member approve {node}`")
             }
             Err(last) => last,
@@ -165,9 +164,9 @@ pub fn invitation(path: &Path) -> Result<String, JoinError> {
 async fn ask_all(
     dialer: &Dialer,
     how: &Join,
-    ask: &Ask<'_>,
+    ask: &HttpRequest<'_>,
     key_id: Option<&str>,
-) -> Result<Result<Joined, String>, JoinError> {
+) -> Result<Result<JoinResponse, String>, JoinError> {
     let mut last = String::new();
     for name in &how.addresses {
         let addresses = match resolve_all(name).await {
@@ -208,12 +207,12 @@ async fn ask_all(
 async fn ask_one(
     dialer: &Dialer,
     at: (SocketAddr, &str),
-    ask: &Ask<'_>,
+    ask: &HttpRequest<'_>,
 ) -> io::Result<(u16, Value)> {
     let (status, body) = ask_there(dialer, at, ask).await?;
     match ask.form.split_last() {
         Some(((last, _), form)) if body["code"] == "unknown-field" && body["field"] == *last => {
-            ask_there(dialer, at, &Ask { form, ..*ask }).await
+            ask_there(dialer, at, &HttpRequest { form, ..*ask }).await
         }
         _ => Ok((status, body)),
     }
@@ -231,14 +230,14 @@ fn refused(address: SocketAddr, status: u16, problem: &Value) -> Result<String, 
 }
 
 /// Parses the cluster's answer, and checks that it is consistent.
-fn read(body: &Value) -> Option<Joined> {
-    let shared = |field: &str| Shared::parse(&bytes(body[field].as_str()?)?).ok();
+fn read(body: &Value) -> Option<JoinResponse> {
+    let shared = |field: &str| SharedConfig::parse(&bytes(body[field].as_str()?)?).ok();
     let (genesis, config) = (shared("genesis")?, shared("config")?);
     let node = NodeId::new(body["id"].as_u64()?);
     let is_later = config.relation_of(genesis.mark()) == ConfigRelation::Behind;
     let is_one = config.cluster() == genesis.cluster() && config.member(node).is_some();
     let token_key = body["token_key"].as_str();
-    (is_later && is_one).then_some(Joined {
+    (is_later && is_one).then_some(JoinResponse {
         node,
         genesis,
         config,
@@ -260,7 +259,7 @@ mod tests {
     use serde_json::json;
     use tenure_core::base::ids::{ClusterId, NodeId, Slot};
     use tenure_core::base::time::ClusterTime;
-    use tenure_core::config::{Change, Member, Role, Shared};
+    use tenure_core::config::{Change, Member, Role, SharedConfig};
 
     fn member(node: u64) -> Member {
         Member {
@@ -270,7 +269,7 @@ mod tests {
         }
     }
 
-    fn hex(shared: &Shared) -> String {
+    fn hex(shared: &SharedConfig) -> String {
         let bytes = shared.encode();
         bytes.iter().map(|byte| format!("{byte:02x}")).collect()
     }
@@ -278,7 +277,7 @@ mod tests {
     #[test]
     fn an_answer_is_believed_only_if_it_can_be() {
         let genesis = |cluster| {
-            let shared = Shared::genesis(ClusterId([cluster; 16]), vec![member(1)]);
+            let shared = SharedConfig::genesis(ClusterId([cluster; 16]), vec![member(1)]);
             shared.expect("it is right")
         };
         let begun = genesis(1);
@@ -286,7 +285,7 @@ mod tests {
         let at = begun.mark().change;
         let now = begun.apply(Slot::new(7), ClusterTime::ZERO, "", at, &add);
         let now = hex(&now.expect("it fits"));
-        let answer = |id: u64, genesis: &Shared, now: &str| {
+        let answer = |id: u64, genesis: &SharedConfig, now: &str| {
             let body = json!({"id": id, "genesis": hex(genesis), "config": now});
             read(&body).map(|joined| joined.node)
         };

@@ -13,14 +13,14 @@ pub(crate) use webhook::POSTED;
 pub use webhook::WebhookError;
 
 use crate::settings::Settings;
-use state::State;
+use state::ServerState;
 use std::io;
 use std::sync::mpsc;
 use std::time::Duration;
-use systemd::Systemd;
+use systemd::SystemdSocket;
 use tenure_rt::block_on;
 use tenure_rt::sync::watch;
-use webhook::Poster;
+use webhook::WebhookPoster;
 
 /// How long the last messages may delay the end of the process.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -46,7 +46,7 @@ impl Notifier {
             running: Some(running),
             ended,
         };
-        if let Some(systemd) = Systemd::of_environment() {
+        if let Some(systemd) = SystemdSocket::of_environment() {
             notifier.spawn("systemd", |states| systemd.follow(states))?;
         }
         Ok(notifier)
@@ -59,7 +59,7 @@ impl Notifier {
     /// See [`WebhookError`].
     pub fn add_webhook(&self, settings: &Settings) -> Result<(), WebhookError> {
         if let Some(webhook) = &settings.webhook {
-            let poster = Poster::new(webhook, settings.member.clone())?;
+            let poster = WebhookPoster::new(webhook, settings.member.clone())?;
             self.spawn("webhook", |states| poster.follow(states))?;
         }
         Ok(())
@@ -73,7 +73,7 @@ impl Notifier {
     fn spawn<F: Future<Output = ()>>(
         &self,
         name: &'static str,
-        follow: impl FnOnce(watch::Receiver<State>) -> F + Send + 'static,
+        follow: impl FnOnce(watch::Receiver<ServerState>) -> F + Send + 'static,
     ) -> io::Result<()> {
         let (states, running) = (self.reporter.subscribe(), self.running.clone());
         let thread = std::thread::Builder::new().name(name.to_owned());

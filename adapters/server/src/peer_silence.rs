@@ -10,7 +10,7 @@ use tenure_core::base::ids::NodeId;
 use tenure_core::base::time::HostTime;
 use tenure_core::replica::message::Message;
 use tenure_host::metrics::{VALID, shown_fresh};
-use tenure_host::{Peers, Published};
+use tenure_host::{Peers, PublishedConfig};
 use tenure_rt::{clock, lock};
 use tenure_tcp::Mesh;
 
@@ -25,7 +25,7 @@ pub(crate) struct TimedMesh {
 
 impl TimedMesh {
     /// Registers the metric for the members of `config`.
-    pub(crate) fn new(mesh: Mesh, config: Published, registry: &Registry) -> Self {
+    pub(crate) fn new(mesh: Mesh, config: PublishedConfig, registry: &Registry) -> Self {
         let help = "Time since this server received a ping from a member, or since its start.";
         let gauges = GaugeVec::new(Opts::new(SILENCE_METRIC, help), &["member"]).expect(VALID);
         let (pinged_at, started_at) = (Arc::default(), clock::now());

@@ -6,9 +6,9 @@ use crate::settings::{Settings, SettingsError, TokenKey};
 use crate::token_key::{self, TokenKeyError};
 use std::path::{Path, PathBuf};
 use tenure_core::base::ids::ClusterId;
-use tenure_core::config::{Member, Shared};
+use tenure_core::config::{Member, SharedConfig};
 use tenure_rt::net::{Dialer, OnLoopback};
-use tenure_rt::tls::{Authorities, Connector, IssueError, OwnCertificate};
+use tenure_rt::tls::{Authorities, Connector, IssueError, LocalCertificate};
 
 /// Why a path gives no such access.
 #[derive(Debug, thiserror::Error)]
@@ -71,17 +71,20 @@ impl RootAccess {
             }
         };
         let authorities = Authorities::of(&token_key::load(&token_key)?)?;
-        let root = OwnCertificate::root(&authorities)?;
+        let root = LocalCertificate::root(&authorities)?;
         let known = last_config(&data);
         let is_unknown = known.is_none() && own.is_none();
         let is_denied = |folder: &PathBuf| members_file::is_denied(folder);
         Ok(Self {
             are_members_denied: is_unknown && data_directories(&data).iter().any(is_denied),
-            cluster: known.as_ref().map(Shared::cluster),
+            cluster: known.as_ref().map(SharedConfig::cluster),
             dialer: Dialer::with(Connector::within(&root), OnLoopback::Either),
             authorities: authorities.ids().iter().map(ToString::to_string).collect(),
             members: with_own(
-                known.as_ref().map_or(&[][..], Shared::members).to_vec(),
+                known
+                    .as_ref()
+                    .map_or(&[][..], SharedConfig::members)
+                    .to_vec(),
                 own,
             ),
         })
@@ -97,7 +100,7 @@ fn with_own(mut members: Vec<Member>, own: Option<Member>) -> Vec<Member> {
 }
 
 /// The configuration that a server last knew.
-fn last_config(data: &Path) -> Option<Shared> {
+fn last_config(data: &Path) -> Option<SharedConfig> {
     let folders = data_directories(data);
     folders.iter().find_map(|folder| members_file::last(folder))
 }

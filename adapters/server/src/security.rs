@@ -5,10 +5,10 @@ use crate::token_key;
 use tenure_core::base::values::Address;
 use tenure_core::config::Member;
 use tenure_core::node::Secrets;
-use tenure_http::{Keyring, Secure};
+use tenure_http::{ClusterTlsInfo, Keyring};
 use tenure_rt::net::{Dialer, OnLoopback};
 use tenure_rt::tls::{
-    Authorities, Connector, Given, IssueError, OwnCertificate, Port, TlsAcceptor,
+    Authorities, Connector, IssueError, LocalCertificate, OperatorCerts, Port, TlsAcceptor,
 };
 
 pub(crate) mod cert_folder;
@@ -16,23 +16,23 @@ pub(crate) mod key_rotation;
 
 /// The TLS data of one server.
 #[derive(Clone)]
-pub(crate) struct Security {
+pub(crate) struct ServerTls {
     authorities: Authorities,
-    server: OwnCertificate,
+    server: LocalCertificate,
     /// The certificates that an operator provided.
-    given: Given,
+    given: OperatorCerts,
     /// Whether this server's own ports use TLS.
     speaks_tls: bool,
     requires_keys: bool,
 }
 
-impl Security {
+impl ServerTls {
     /// The TLS data of a server with the addresses of this member.
     pub(crate) fn new(
         secrets: &Secrets,
         member: &Member,
         speaks_tls: bool,
-        given: Given,
+        given: OperatorCerts,
     ) -> Result<Self, IssueError> {
         let authorities = Authorities::of(secrets)?;
         let addresses = [&member.http, &member.client, &member.peer];
@@ -42,7 +42,7 @@ impl Security {
         let hosts = hosts.into_iter().flatten().filter(|host| host.is_ascii());
         let hosts = hosts.chain(given.names()).collect();
         Ok(Self {
-            server: OwnCertificate::server(&authorities, hosts)?,
+            server: LocalCertificate::server(&authorities, hosts)?,
             authorities,
             given,
             speaks_tls,
@@ -95,7 +95,7 @@ impl Security {
             true => (self.authorities.id(), self.authorities.pem()),
             false => (self.authorities.oldest(), self.authorities.oldest_pem()),
         };
-        let told = || Secure {
+        let told = || ClusterTlsInfo {
             certificate: certificate.into(),
             authority: self.authorities.oldest().to_string().into(),
             token_key: is_only.then(|| token_key::text(secrets).into()),
@@ -109,14 +109,14 @@ impl Security {
 
 #[cfg(test)]
 mod tests {
-    use super::{Given, Member, Secrets, Security};
+    use super::{Member, OperatorCerts, Secrets, ServerTls};
     use tenure_rt::net::Listener;
     use tenure_rt::{block_on, spawn};
 
     #[test]
     fn a_server_that_requires_keys_takes_no_program_without_tls_for_a_member() {
         let (secrets, member) = (Secrets::new([7; 32]), Member::default());
-        let security = Security::new(&secrets, &member, true, Given::default());
+        let security = ServerTls::new(&secrets, &member, true, OperatorCerts::default());
         let security = security.expect("the key is good");
         block_on(async {
             let any = ([127, 0, 0, 1], 0).into();

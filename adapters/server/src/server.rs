@@ -4,12 +4,12 @@ use crate::console::stderr_writer;
 use crate::data_dir::file_log::FileLog;
 use crate::data_dir::{disk_usage, members_file, open};
 use crate::first_start::{self, BootstrapListeners};
-use crate::http_thread::{Serving, Web};
+use crate::http_thread::{HttpListener, HttpThread};
 use crate::notify::{self, Reporter};
 use crate::peer_silence::TimedMesh;
-use crate::security::Security;
+use crate::security::ServerTls;
 use crate::security::cert_folder::{self, CertificateFolder};
-use crate::security::key_rotation::{self, Rotation};
+use crate::security::key_rotation::{self, KeyRotation};
 use crate::settings::{ClusterSource, Join, Settings};
 use crate::{discovery, token_key};
 use prometheus::Registry;
@@ -20,20 +20,22 @@ use std::pin::Pin;
 use tenure_core::base::ids::{Ballot, Boot, Fence, NodeId, Seed, Slot};
 use tenure_core::base::level::Level;
 use tenure_core::base::values::Address;
-use tenure_core::config::{Config, Shared};
+use tenure_core::config::{Config, SharedConfig};
 use tenure_core::node::{self, Node, Secrets};
-use tenure_core::replica::record::Recovered;
+use tenure_core::replica::record::RecoveredState;
 use tenure_core::wire::peer::PeerHandshake;
-use tenure_disk::{Counting, Disk, Owner, SnapshotFiles};
+use tenure_disk::{CounterReader, DirectoryOwner, Disk, SnapshotFiles};
 use tenure_host::metrics::shown;
-use tenure_host::{Host, HostError, HostOptions, Metrics, NodeSender, Published, Status, SyncMode};
-use tenure_http::{Served, SnapshotPath};
+use tenure_host::{
+    Host, HostError, HostOptions, Metrics, NodeSender, PublishedConfig, Status, SyncMode,
+};
+use tenure_http::{HttpServerConfig, SnapshotPath};
 use tenure_rt::connection_limit::ConnectionLimit;
 use tenure_rt::net::{Dialer, Listener, is_local, resolve};
 use tenure_rt::sync::watch;
-use tenure_rt::tls::{Given, IssueError, Port};
+use tenure_rt::tls::{IssueError, OperatorCerts, Port};
 use tenure_rt::{clock, open_file_limit, select, spawn};
-use tenure_tcp::{Contacts, Finder, Mesh, StorePeers, native};
+use tenure_tcp::{Contacts, DiscoveryHandle, Mesh, StorePeers, native};
 
 pub use error::StartError;
 
@@ -48,14 +50,14 @@ const CLIENTS_MAX: usize = 32 << 10;
 
 /// A future that is compiled in this crate. An `async fn` is compiled in its caller's, and the
 /// command line has fewer optimizations.
-type Compiled<'f, T> = Pin<Box<dyn Future<Output = T> + Send + 'f>>;
+type BoxedFuture<'f, T> = Pin<Box<dyn Future<Output = T> + Send + 'f>>;
 
 /// A server that listens at its addresses, and is ready to run.
 pub struct Server {
     host: Host<Node, FileLog, TimedMesh>,
     sender: NodeSender,
-    counting: Counting,
-    web: Serving,
+    counting: CounterReader,
+    web: HttpThread,
     has_tls: bool,
     data: PathBuf,
 }
@@ -79,7 +81,7 @@ impl Server {
     pub fn start_reporting<'s>(
         settings: &'s Settings,
         report: &'s Reporter,
-    ) -> Compiled<'s, Result<Self, StartError>> {
+    ) -> BoxedFuture<'s, Result<Self, StartError>> {
         Box::pin(Self::open(settings, report))
     }
 
@@ -87,7 +89,7 @@ impl Server {
         let [for_natives, for_http] = places(open_file_limit::raise())?;
         // Listen first, so that a second server on the same machine fails before it touches any
         // data.
-        let listening = Listening::begin(settings).await?;
+        let listening = Listeners::begin(settings).await?;
         let (listening, early, owner) = first_start(settings, listening, report).await?;
         let seed = Seed::new(getrandom::u64().map_err(io::Error::from)?);
         let (disk, keeper, recovered, restored) = open::open(&settings.data, owner, seed)?;
@@ -120,8 +122,8 @@ impl Server {
         let (registry, metrics) = registry(settings, &sender, &listening.given);
         let mesh = TimedMesh::new(mesh, published.clone(), &registry);
         let (rotation, keyrings) =
-            Rotation::new(settings, (&secrets, &security), &published, &sender);
-        let served = Served {
+            KeyRotation::new(settings, (&secrets, &security), &published, &sender);
+        let served = HttpServerConfig {
             config: published,
             genesis: genesis.encode(),
             sender: sender.clone(),
@@ -173,7 +175,7 @@ impl Server {
     }
 
     /// Counts the operations of the disk while the server runs.
-    pub fn counting(&self) -> Counting {
+    pub fn counting(&self) -> CounterReader {
         self.counting.clone()
     }
 
@@ -193,7 +195,7 @@ impl Server {
     /// # Panics
     ///
     /// An invariant of the node is broken.
-    pub fn run(self) -> Compiled<'static, Result<(), HostError>> {
+    pub fn run(self) -> BoxedFuture<'static, Result<(), HostError>> {
         Box::pin(async move {
             let ended = self.host.run().await;
             if let Err(HostError::Superseded(by)) = &ended {
@@ -218,8 +220,8 @@ fn snapshot_path(data: PathBuf) -> SnapshotPath {
 }
 
 /// The initial state of the cluster, for a node without a log.
-fn origin(genesis: Shared) -> node::Origin {
-    node::Origin {
+fn origin(genesis: SharedConfig) -> node::InitialState {
+    node::InitialState {
         genesis,
         fence_floor: Fence::floor_at(clock::since_1970()),
     }
@@ -229,9 +231,9 @@ fn origin(genesis: Shared) -> node::Origin {
 /// token key exists, or if there is no TLS.
 async fn first_start(
     settings: &Settings,
-    listening: Listening,
+    listening: Listeners,
     report: &Reporter,
-) -> Result<(Listening, Option<Security>, Owner), StartError> {
+) -> Result<(Listeners, Option<ServerTls>, DirectoryOwner), StartError> {
     token_key::make_for_new_cluster(settings)?;
     let secure = |secrets| listening.security(&secrets, settings);
     let early = first_start::known_key(settings)?.map(secure).transpose()?;
@@ -239,7 +241,7 @@ async fn first_start(
         true => listening.greeting(early.as_ref()),
         false => listening,
     };
-    let dialer = early.as_ref().map_or(Dialer::PLAIN, Security::dialer);
+    let dialer = early.as_ref().map_or(Dialer::PLAIN, ServerTls::dialer);
     let founds = report.founds(listening.web.waits().subscribe());
     let owner = select! { biased;
         owner = first_start::owner(settings, listening.lobby(dialer)) => owner?,
@@ -261,7 +263,7 @@ fn places(allowed: usize) -> Result<[ConnectionLimit; 2], StartError> {
 /// do not try it in vain.
 fn serve_natives(
     listener: Listener,
-    config: &Published,
+    config: &PublishedConfig,
     sender: &NodeSender,
     places: ConnectionLimit,
 ) {
@@ -276,7 +278,7 @@ fn serve_natives(
 async fn check_key(
     settings: &Settings,
     config: &Config,
-    (secrets, security): (&Secrets, &Security),
+    (secrets, security): (&Secrets, &ServerTls),
 ) -> Result<(), StartError> {
     if key_rotation::missed_steps(config, secrets, &security.dialer()).await {
         return Err(StartError::OldKey(settings.token_key.path().to_owned()));
@@ -285,7 +287,11 @@ async fn check_key(
 }
 
 /// The metrics for Prometheus, including those that the host measures.
-fn registry(settings: &Settings, sender: &NodeSender, given: &Given) -> (Registry, Metrics) {
+fn registry(
+    settings: &Settings,
+    sender: &NodeSender,
+    given: &OperatorCerts,
+) -> (Registry, Metrics) {
     let registry = Registry::new();
     disk_usage::show(&registry, settings.data.clone());
     shown(&registry, Ok(stderr_writer::LEFT_OUT.clone()));
@@ -300,7 +306,7 @@ fn registry(settings: &Settings, sender: &NodeSender, given: &Given) -> (Registr
 /// has run before also asks there for a cluster that replaces its own.
 fn find_members(
     settings: &Settings,
-    (dialer, finder): (Dialer, Finder),
+    (dialer, finder): (Dialer, DiscoveryHandle),
     status: watch::Receiver<Status>,
     is_new: bool,
 ) {
@@ -319,18 +325,18 @@ fn find_members(
 }
 
 /// The listeners of this server, before it serves anything.
-struct Listening {
+struct Listeners {
     peers: Listener,
     clients: Listener,
-    web: Web,
+    web: HttpListener,
     /// Whether this server uses TLS. It does if other machines can reach it, or if its settings say
     /// so.
     has_tls: bool,
     /// The certificates that an operator provided.
-    given: Given,
+    given: OperatorCerts,
 }
 
-impl Listening {
+impl Listeners {
     async fn begin(settings: &Settings) -> Result<Self, StartError> {
         let member = &settings.member;
         let peers = find_own("peers", &member.peer, settings.bind).await?;
@@ -341,7 +347,7 @@ impl Listening {
         if remote != 0 && remote != found.len() {
             return Err(StartError::Mixed);
         }
-        let given = Given::with_names(settings.names.clone());
+        let given = OperatorCerts::with_names(settings.names.clone());
         let folder = settings.certificates.as_deref();
         let folder = folder.map(|path| CertificateFolder::open(path, &given, settings.look_every));
         let folder = folder.transpose()?;
@@ -352,14 +358,14 @@ impl Listening {
         Ok(Self {
             peers: listen(peers, Listener::bind).await?,
             clients: listen(clients, Listener::bind).await?,
-            web: listen(http, |address| Web::listen(address, folder)).await?,
+            web: listen(http, |address| HttpListener::listen(address, folder)).await?,
             has_tls,
             given,
         })
     }
 
     /// Accepts connections from now on, with TLS if this server uses it.
-    fn greeting(self, security: Option<&Security>) -> Self {
+    fn greeting(self, security: Option<&ServerTls>) -> Self {
         let acceptor = |port| security.and_then(|security| security.acceptor(port));
         Self {
             peers: self.peers.with_tls(acceptor(Port::Peers)),
@@ -373,10 +379,10 @@ impl Listening {
     /// have changed since `early` was.
     fn secured(
         self,
-        early: Option<Security>,
+        early: Option<ServerTls>,
         secrets: &Secrets,
         settings: &Settings,
-    ) -> Result<(Self, Security), StartError> {
+    ) -> Result<(Self, ServerTls), StartError> {
         let security = match early {
             Some(early) => early.replace(secrets).map(|()| early)?,
             None => self.security(secrets, settings)?,
@@ -384,8 +390,8 @@ impl Listening {
         Ok((self.greeting(Some(&security)), security))
     }
 
-    fn security(&self, secrets: &Secrets, settings: &Settings) -> Result<Security, IssueError> {
-        let security = Security::new(secrets, &settings.member, self.has_tls, self.given.clone())?;
+    fn security(&self, secrets: &Secrets, settings: &Settings) -> Result<ServerTls, IssueError> {
+        let security = ServerTls::new(secrets, &settings.member, self.has_tls, self.given.clone())?;
         Ok(security.requiring_keys(settings.require_keys))
     }
 
@@ -442,7 +448,12 @@ async fn listen<T, F: Future<Output = io::Result<T>>>(
 
 /// The configuration that `me` knows before it has read its log again. The log of a new member does
 /// not contain the current members yet.
-fn seen(me: NodeId, genesis: &Shared, newest: Option<&Shared>, recovered: &Recovered) -> Config {
+fn seen(
+    me: NodeId,
+    genesis: &SharedConfig,
+    newest: Option<&SharedConfig>,
+    recovered: &RecoveredState,
+) -> Config {
     let membership = recovered.membership.clone();
     let membership = membership.unwrap_or_else(|| genesis.membership());
     Config::seen_by(me, newest.unwrap_or(genesis).clone(), membership)
@@ -467,9 +478,9 @@ fn admission(
 
 /// Addresses of the other members: those of the file, which may be newer than the log, and the
 /// latest known ones.
-fn contacts(settings: &Settings, newest: Option<&Shared>) -> Contacts {
+fn contacts(settings: &Settings, newest: Option<&SharedConfig>) -> Contacts {
     let listed = settings.origin.listed().map_or(&[][..], Config::members);
-    let known = newest.map_or(&[][..], Shared::members);
+    let known = newest.map_or(&[][..], SharedConfig::members);
     let mut contacts = Contacts::default();
     for member in listed.iter().chain(known) {
         contacts.add(member.node, member.peer.clone());
@@ -479,12 +490,12 @@ fn contacts(settings: &Settings, newest: Option<&Shared>) -> Contacts {
 
 /// The first configuration of the cluster from the data directory. It takes precedence over the
 /// file, which may have been edited since (rule 36).
-fn begun(disk: &Disk, settings: &Settings) -> Result<Shared, StartError> {
+fn begun(disk: &Disk, settings: &Settings) -> Result<SharedConfig, StartError> {
     let superblock = disk.superblock();
     let bytes = superblock.as_ref().map_or(&[][..], |block| &block.config);
     let invalid = |error| StartError::Config(settings.data.clone(), error);
-    let genesis = Shared::parse(bytes).map_err(invalid)?;
-    let nodes = |shared: &Shared| -> Vec<_> {
+    let genesis = SharedConfig::parse(bytes).map_err(invalid)?;
+    let nodes = |shared: &SharedConfig| -> Vec<_> {
         let members = shared.members().iter();
         members.map(|member| member.node).collect()
     };

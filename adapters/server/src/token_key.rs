@@ -19,9 +19,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tenure_core::base::token::from_hex;
 use tenure_core::base::values::{self, bare};
-use tenure_core::node::{Second, Secrets};
+use tenure_core::node::{SecondKeyRole, Secrets};
 use tenure_disk::{Disk, FILE_MODE, create_private_folder};
-use tenure_http::client::{Ask, ask_there};
+use tenure_http::client::{HttpRequest, ask_there};
 use tenure_rt::clock;
 use tenure_rt::net::Dialer;
 use tenure_rt::tls::is_foreign;
@@ -49,7 +49,7 @@ pub enum TokenKeyError {
     Missing(PathBuf),
     /// The file has other content.
     #[error("token key {0}: {1}. Restore the file, or copy it from another server")]
-    Garbage(PathBuf, Wrong),
+    Garbage(PathBuf, KeyParseError),
     /// Another step of the rotation is next. The text says what the file has, and what to do.
     #[error("token key {0} has {1}")]
     Step(PathBuf, &'static str),
@@ -62,7 +62,7 @@ fn failed(path: &Path) -> impl Fn(io::Error) -> TokenKeyError {
 
 /// Why a text is not a token key.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
-pub enum Wrong {
+pub enum KeyParseError {
     /// The text has no key.
     #[error("it is empty")]
     Empty,
@@ -134,7 +134,7 @@ pub(crate) fn signer(name: &str) -> &str {
 /// the keys that sign receipts, which are derived from the token keys. If the server's certificate
 /// belongs to an unknown authority, the ID is empty.
 pub async fn id_at(dialer: &Dialer, address: SocketAddr, name: &str) -> Option<String> {
-    let ask = Ask::get("/.well-known/jwks.json");
+    let ask = HttpRequest::get("/.well-known/jwks.json");
     let answer = clock::timeout(ANSWER_PATIENCE, ask_there(dialer, (address, name), &ask));
     let (status, keys) = match answer.await? {
         Err(error) if is_foreign(&error) => return Some(String::new()),
@@ -192,8 +192,8 @@ pub(crate) fn keep(path: &Path, secrets: &Secrets) -> Result<(), TokenKeyError> 
 pub(crate) fn text(secrets: &Secrets) -> String {
     let second = match secrets.second() {
         None => "",
-        Some(Second::New) => " new",
-        Some(Second::Old) => " old",
+        Some(SecondKeyRole::New) => " new",
+        Some(SecondKeyRole::Old) => " old",
     };
     let line = |(one, word): (Secrets, &str)| {
         let digits = one.token_key().map(|byte| format!("{byte:02x}"));
@@ -229,36 +229,39 @@ pub(crate) fn text_in(path: &Path) -> io::Result<String> {
 }
 
 /// Parses the text of a file. Editors may have added whitespace and quotes.
-pub(crate) fn parse(text: &str) -> Result<Secrets, Wrong> {
+pub(crate) fn parse(text: &str) -> Result<Secrets, KeyParseError> {
     let lines = (1..).zip(text.lines().map(bare));
     let lines: Vec<(usize, &str)> = lines.filter(|(_, line)| !line.is_empty()).collect();
-    let first = |(line, digits)| from_hex(digits).ok_or(Wrong::Line(line));
+    let first = |(line, digits)| from_hex(digits).ok_or(KeyParseError::Line(line));
     match lines[..] {
-        [] => Err(Wrong::Empty),
+        [] => Err(KeyParseError::Empty),
         [only] => first(only).map(Secrets::new),
         [one, (line, text)] => {
-            let (one, two) = (first(one)?, second(text).ok_or(Wrong::Second(line))?);
+            let (one, two) = (
+                first(one)?,
+                second(text).ok_or(KeyParseError::Second(line))?,
+            );
             match one == two.1 {
-                true => Err(Wrong::Twice),
+                true => Err(KeyParseError::Twice),
                 false => Ok(Secrets::new(one).accepting(two.0, two.1)),
             }
         }
-        [..] => Err(Wrong::Many),
+        [..] => Err(KeyParseError::Many),
     }
 }
 
-fn second(line: &str) -> Option<(Second, [u8; 32])> {
+fn second(line: &str) -> Option<(SecondKeyRole, [u8; 32])> {
     let (digits, word) = line.split_once(char::is_whitespace)?;
     let second = match word.trim() {
-        "new" => Second::New,
-        "old" => Second::Old,
+        "new" => SecondKeyRole::New,
+        "old" => SecondKeyRole::Old,
         _ => return None,
     };
     Some((second, from_hex(digits)?))
 }
 
 /// The second key during a rotation, with its role.
-pub(crate) fn second_of(secrets: &Secrets) -> Option<(Second, [u8; 32])> {
+pub(crate) fn second_of(secrets: &Secrets) -> Option<(SecondKeyRole, [u8; 32])> {
     Some((secrets.second()?, secrets.each().nth(1)?.token_key()))
 }
 
@@ -304,21 +307,21 @@ impl RotationStep {
         match (self, second_of(now)) {
             (Self::Add, None) => {
                 let new = draw().map_err(failed(path))?;
-                Ok(Secrets::new(first).accepting(Second::New, new))
+                Ok(Secrets::new(first).accepting(SecondKeyRole::New, new))
             }
-            (Self::Swap, Some((Second::New, new))) => {
-                Ok(Secrets::new(new).accepting(Second::Old, first))
+            (Self::Swap, Some((SecondKeyRole::New, new))) => {
+                Ok(Secrets::new(new).accepting(SecondKeyRole::Old, first))
             }
-            (Self::Drop, Some((Second::Old, _))) => Ok(Secrets::new(first)),
+            (Self::Drop, Some((SecondKeyRole::Old, _))) => Ok(Secrets::new(first)),
             // The step was taken already.
-            (Self::Add, Some((Second::New, _)))
-            | (Self::Swap, Some((Second::Old, _)))
+            (Self::Add, Some((SecondKeyRole::New, _)))
+            | (Self::Swap, Some((SecondKeyRole::Old, _)))
             | (Self::Drop, None) => Ok(now.clone()),
             (Self::Swap, None) => Err(wrong("one key: begin with --add")),
-            (Self::Drop, Some((Second::New, _))) => Err(wrong(
+            (Self::Drop, Some((SecondKeyRole::New, _))) => Err(wrong(
                 "a new key that is not used for signing yet: the next step is --swap",
             )),
-            (Self::Add, Some((Second::Old, _))) => Err(wrong(
+            (Self::Add, Some((SecondKeyRole::Old, _))) => Err(wrong(
                 "an old key in addition to the signing key: the next step is --drop",
             )),
         }

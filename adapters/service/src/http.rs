@@ -10,12 +10,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use std::{fmt, io};
-use tenure_core::base::token::{Act, PrivateKey, TokenText};
+use tenure_core::base::token::{PrivateKey, SignedAction, TokenText};
 use tenure_core::node::input::{Proof, Verify};
-use tenure_core::protocol::command::{Life, Mode};
+use tenure_core::protocol::command::{Lifetime, Mode};
 use tenure_core::protocol::key::Key;
 use tenure_core::wire::codes::{self, Outcome};
-use tenure_http::client::{Ask, ask_at, escaped};
+use tenure_http::client::{HttpRequest, ask_at, escaped};
 use tenure_rt::clock::{self, millis};
 use tenure_rt::net::Dialer;
 use tenure_rt::select;
@@ -113,7 +113,7 @@ impl Http {
         &self,
         method: &'static str,
         held: &Held,
-        act: Act<'_>,
+        act: SignedAction<'_>,
         ttl: Option<&str>,
     ) -> Result<Value, Error> {
         let key = self.key.as_ref();
@@ -132,9 +132,9 @@ impl Http {
     /// Sends a request to one server after the other until one gives a final answer. All requests
     /// of this client are safe to repeat. Once a request may have taken effect, a later try that
     /// did not does not change that outcome.
-    async fn ask(&self, ask: Ask<'_>, patience: Duration) -> Result<Value, Error> {
+    async fn ask(&self, ask: HttpRequest<'_>, patience: Duration) -> Result<Value, Error> {
         let api_key = self.api_key.as_ref().map(|key| &*key.0);
-        let ask = Ask { api_key, ..ask };
+        let ask = HttpRequest { api_key, ..ask };
         let until = clock::now().plus(patience);
         let (mut outcome, mut why) = (Outcome::NotApplied, "no server answered in time".to_owned());
         for attempt in 1.. {
@@ -184,7 +184,7 @@ impl Http {
             None => format!("/v1/events?lock={lock}&limit=1"),
             Some(since) => format!("/v1/events?lock={lock}&since={since}&wait={wait}"),
         };
-        let document = self.ask(Ask::get(&path), PATIENCE.saturating_add(WATCH));
+        let document = self.ask(HttpRequest::get(&path), PATIENCE.saturating_add(WATCH));
         let since = document.await?["since"].as_str().map(str::to_owned);
         since.ok_or_else(confused)
     }
@@ -192,7 +192,11 @@ impl Http {
 
 /// Sends a request to a server, and gives up if the server stops being ready: it may hang, or be
 /// disconnected from the others.
-async fn ask_ready(dialer: &Dialer, server: &str, ask: &Ask<'_>) -> io::Result<(u16, Value)> {
+async fn ask_ready(
+    dialer: &Dialer,
+    server: &str,
+    ask: &HttpRequest<'_>,
+) -> io::Result<(u16, Value)> {
     select! {
         biased;
         answer = ask_at(dialer, server, ask) => answer,
@@ -205,7 +209,7 @@ async fn is_not_ready(dialer: &Dialer, server: &str) {
     let mut pause = SILENCE;
     loop {
         clock::sleep(pause).await;
-        let ready = Ask::get("/readyz");
+        let ready = HttpRequest::get("/readyz");
         let said = clock::timeout(READY_PATIENCE, ask_at(dialer, server, &ready)).await;
         let serves = match said {
             Some(Ok((200, _))) => true,
@@ -224,9 +228,9 @@ async fn is_not_ready(dialer: &Dialer, server: &str) {
 impl LockService for Http {
     async fn acquire(&self, claim: Claim) -> Result<Held, Error> {
         let ttl = match claim.life {
-            Life::Lease { ttl_ms } => ttl_ms.to_string(),
-            Life::Static | Life::Fixed { .. } => "none".to_owned(),
-            Life::Session => return Err(Error::Invalid("a session's lock has no ttl".into())),
+            Lifetime::Lease { ttl_ms } => ttl_ms.to_string(),
+            Lifetime::Static | Lifetime::Fixed { .. } => "none".to_owned(),
+            Lifetime::Session => return Err(Error::Invalid("a session's lock has no ttl".into())),
         };
         let wait = millis(claim.wait).to_string();
         let mut form = vec![("ttl", ttl.as_str()), ("wait", &wait)];
@@ -234,7 +238,7 @@ impl LockService for Http {
             form.push(("holder", &claim.holder));
         }
         let expires;
-        if let Life::Fixed { ms } = claim.life {
+        if let Lifetime::Fixed { ms } = claim.life {
             expires = ms.to_string();
             form.push(("expires", &expires));
         }
@@ -264,13 +268,14 @@ impl LockService for Http {
     }
 
     async fn release(&self, held: &Held) -> Result<bool, Error> {
-        let document = self.ask_as_holder("DELETE", held, Act::Release { all: false }, None);
+        let document =
+            self.ask_as_holder("DELETE", held, SignedAction::Release { all: false }, None);
         let already = document.await?["already"].as_bool();
         already.ok_or_else(confused)
     }
 
     async fn renew(&self, held: &Held, ttl: Option<Duration>) -> Result<Duration, Error> {
-        let act = Act::Renew(ttl.map(millis));
+        let act = SignedAction::Renew(ttl.map(millis));
         let ttl = ttl.map(|ttl| millis(ttl).to_string());
         let document = self.ask_as_holder("PATCH", held, act, ttl.as_deref());
         let ttl_ms = document.await?["ttl_ms"].as_u64();
@@ -278,7 +283,7 @@ impl LockService for Http {
     }
 
     async fn query(&self, key: &Key) -> Result<Lock, Error> {
-        let document = self.ask(Ask::get(&path_of(key)), PATIENCE).await?;
+        let document = self.ask(HttpRequest::get(&path_of(key)), PATIENCE).await?;
         lock_of(&document).ok_or_else(confused)
     }
 
@@ -312,11 +317,15 @@ impl LockService for Http {
     }
 }
 
-const fn request<'a>(method: &'static str, path: &'a str, form: &'a [(&str, &str)]) -> Ask<'a> {
-    Ask {
+const fn request<'a>(
+    method: &'static str,
+    path: &'a str,
+    form: &'a [(&str, &str)],
+) -> HttpRequest<'a> {
+    HttpRequest {
         method,
         form,
-        ..Ask::get(path)
+        ..HttpRequest::get(path)
     }
 }
 

@@ -54,5 +54,9 @@ pub use native::Native;
 pub use tenure_core::base::ids::{Fence, TicketId};
 pub use tenure_core::base::token::{PrivateKey, PublicKey, TokenText};
 pub use tenure_core::node::input::{Proof, Token, Verify};
-pub use tenure_core::protocol::command::{Life, Mode};
+pub use tenure_core::protocol::command::{Lifetime, Mode};
 pub use tenure_core::protocol::key::Key;
+
+// The earlier name. A deprecated `type` would not let programs import the variants.
+#[doc(hidden)]
+pub use Lifetime as Life;

@@ -10,12 +10,12 @@ use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use tenure_core::base::ids::{TicketId, ZoneId};
-use tenure_core::base::token::{Act, PrivateKey, TokenText};
+use tenure_core::base::token::{PrivateKey, SignedAction, TokenText};
 use tenure_core::node::input::{Proof, Verify};
 use tenure_core::protocol::answer::{Answer, Grant, Refusal};
 use tenure_core::protocol::command::{Acquire, Operation};
 use tenure_core::protocol::key::Key;
-use tenure_core::protocol::lock_set::Parts;
+use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::query;
 use tenure_core::wire::codes::{self, Outcome};
 use tenure_rt::clock::millis;
@@ -96,7 +96,7 @@ impl Memory {
     }
 
     /// Checks that a proof belongs to its grant, and signs it if this service has a key.
-    fn checked(&self, proof: &Proof, act: Act<'_>) -> Result<(), Error> {
+    fn checked(&self, proof: &Proof, act: SignedAction<'_>) -> Result<(), Error> {
         let signed = self.key.as_ref().and_then(|key| proof.signed(key, act));
         let proof = signed.as_ref().unwrap_or(proof);
         let is_right = self.state().proofs.is_right(ZONE, proof, act);
@@ -123,7 +123,7 @@ impl LockService for Memory {
         } else {
             vec![claim.key]
         };
-        let parts = Parts::alike(keys, claim.mode).map_err(|why| invalid(&why))?;
+        let parts = LockSet::alike(keys, claim.mode).map_err(|why| invalid(&why))?;
         let acquire = Acquire {
             wait_ms: millis(claim.wait),
             holder: Bytes::from(claim.holder),
@@ -146,7 +146,7 @@ impl LockService for Memory {
     }
 
     async fn release(&self, held: &Held) -> Result<bool, Error> {
-        self.checked(&held.proof, Act::Release { all: true })?;
+        self.checked(&held.proof, SignedAction::Release { all: true })?;
         let Proof { key, fence, .. } = held.proof.clone();
         let all = true;
         match self.decide(Operation::Release { key, fence, all }, None)? {
@@ -157,7 +157,7 @@ impl LockService for Memory {
 
     async fn renew(&self, held: &Held, ttl: Option<Duration>) -> Result<Duration, Error> {
         let ttl_ms = ttl.map(millis);
-        self.checked(&held.proof, Act::Renew(ttl_ms))?;
+        self.checked(&held.proof, SignedAction::Renew(ttl_ms))?;
         let Proof { key, fence, .. } = held.proof.clone();
         match self.decide(Operation::Renew { key, fence, ttl_ms }, None)? {
             Answer::Renewed { ttl_ms, .. } => Ok(Duration::from_millis(ttl_ms)),

@@ -7,7 +7,7 @@ use crate::views::{Held, Holder, Lock, Verdict};
 use std::time::Duration;
 use tenure_client::{Client, Error as ClientError, Failed, Options};
 use tenure_core::node::input::Verify;
-use tenure_core::protocol::command::Life;
+use tenure_core::protocol::command::Lifetime;
 use tenure_core::protocol::key::Key;
 use tenure_core::query::Scope;
 use tenure_core::wire::codes::{self, Outcome};
@@ -44,10 +44,10 @@ impl LockService for Native {
             request = request.overlapping();
         }
         let request = match claim.life {
-            Life::Lease { ttl_ms } => request.ttl(Duration::from_millis(ttl_ms)),
-            Life::Static => request.forever(),
-            Life::Fixed { ms } => request.expires(Duration::from_millis(ms)),
-            Life::Session => return Err(Error::Invalid("a session's lock has no ttl".into())),
+            Lifetime::Lease { ttl_ms } => request.ttl(Duration::from_millis(ttl_ms)),
+            Lifetime::Static => request.forever(),
+            Lifetime::Fixed { ms } => request.expires(Duration::from_millis(ms)),
+            Lifetime::Session => return Err(Error::Invalid("a session's lock has no ttl".into())),
         };
         let guard = request.acquire().await.map_err(|error| error_of(&error))?;
         let life = guard.grant().life;

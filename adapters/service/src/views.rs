@@ -5,7 +5,7 @@ use tenure_core::base::ids::{Fence, TicketId};
 use tenure_core::base::token::TokenText;
 use tenure_core::node::input::{Proof, Verify};
 use tenure_core::protocol::answer::Blocker;
-use tenure_core::protocol::command::{Life, Mode};
+use tenure_core::protocol::command::{Lifetime, Mode};
 use tenure_core::protocol::key::Key;
 use tenure_core::query;
 
@@ -19,10 +19,10 @@ pub struct Held {
 }
 
 impl Held {
-    pub(crate) const fn new(proof: Proof, life: Life) -> Self {
+    pub(crate) const fn new(proof: Proof, life: Lifetime) -> Self {
         let ttl = match life {
-            Life::Lease { ttl_ms } => Some(Duration::from_millis(ttl_ms)),
-            Life::Static | Life::Fixed { .. } | Life::Session => None,
+            Lifetime::Lease { ttl_ms } => Some(Duration::from_millis(ttl_ms)),
+            Lifetime::Static | Lifetime::Fixed { .. } | Lifetime::Session => None,
         };
         Self { proof, ttl }
     }

@@ -2,7 +2,7 @@
 //! other for their state until all agree (`tenure_core::config::bootstrap`). At this point there are no peer
 //! connections and no node yet.
 
-use crate::peer_link::{self, First, LinkError};
+use crate::peer_link::{self, FirstFrame, LinkError};
 use crate::unidentified_limit::UnidentifiedConnections;
 use bytes::BytesMut;
 use std::collections::BTreeMap;
@@ -14,7 +14,8 @@ use tenure_core::base::ids::{Incarnation, NodeId};
 use tenure_core::base::time::HostTime;
 use tenure_core::config::Config;
 use tenure_core::config::bootstrap::{
-    Bootstrap, BootstrapMessage, BootstrapRecord, BootstrapStage, BootstrapStep, Founders, Obstacle,
+    Bootstrap, BootstrapMessage, BootstrapObstacle, BootstrapRecord, BootstrapStage, BootstrapStep,
+    Founders,
 };
 use tenure_core::wire::peer::HelloRefusal;
 use tenure_rt::net::{Dialer, Incoming, Listener};
@@ -217,8 +218,8 @@ impl BootstrapState {
         match peer_link::hear_first(&mut stream, &mut input).await? {
             // The caller has a cluster already. If this server belongs to it, the next question
             // will show that.
-            First::Hello(_) => self.news.notify_one(),
-            First::Bootstrap(request) => {
+            FirstFrame::Hello(_) => self.news.notify_one(),
+            FirstFrame::Bootstrap(request) => {
                 let ours = {
                     let mut bootstrap = lock(&self.bootstrap);
                     bootstrap.hear(&request);
@@ -253,8 +254,8 @@ async fn ask(
     peer_link::send_bootstrap(&mut stream, request).await?;
     let mut input = BytesMut::new();
     match peer_link::hear_first(&mut stream, &mut input).await? {
-        First::Bootstrap(message) => Ok(message),
-        First::Hello(_) => Err(LinkError::Order),
+        FirstFrame::Bootstrap(message) => Ok(message),
+        FirstFrame::Hello(_) => Err(LinkError::Order),
     }
 }
 
@@ -283,10 +284,10 @@ impl WaitReporter<'_> {
 /// The servers for which this one waits, with their addresses and the reasons.
 fn awaited_servers(
     config: &Config,
-    obstacles: &[(NodeId, Obstacle)],
+    obstacles: &[(NodeId, BootstrapObstacle)],
     refusals: &BTreeMap<NodeId, String>,
 ) -> String {
-    let one = |(node, obstacle): &(NodeId, Obstacle)| {
+    let one = |(node, obstacle): &(NodeId, BootstrapObstacle)| {
         let member = config.shared().member(*node);
         let address = member.map_or("", |member| &member.peer);
         let refusal = refusals.get(node);

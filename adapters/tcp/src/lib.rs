@@ -11,7 +11,7 @@ mod peer_link;
 mod unidentified_limit;
 
 pub use bootstrap::{BootstrapError, found};
-pub use mesh::{Contacts, Finder, Mesh, StorePeers};
+pub use mesh::{Contacts, DiscoveryHandle, Mesh, StorePeers};
 
 #[cfg(test)]
 mod tests;

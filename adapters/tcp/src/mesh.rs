@@ -3,7 +3,7 @@
 //! if none has come for a while: it may have been removed, and must learn that. The connections
 //! follow the members of the shared configuration.
 
-use crate::peer_link::{self, First, LinkError};
+use crate::peer_link::{self, FirstFrame, LinkError};
 use crate::unidentified_limit::UnidentifiedConnections;
 use bytes::BytesMut;
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,12 +15,12 @@ use tenure_core::base::ids::{ClusterId, NodeId};
 use tenure_core::config::Config;
 use tenure_core::config::bootstrap::BootstrapMessage;
 use tenure_core::replica::message::Message;
-use tenure_core::wire::peer::{self, Body, Header, Hello, HelloRefusal, PeerHandshake};
+use tenure_core::wire::peer::{self, FrameBody, FrameHeader, Hello, HelloRefusal, PeerHandshake};
 use tenure_host::metrics::ConnectionRefusal;
-use tenure_host::{HostError, NodeSender, Peers, Published};
+use tenure_host::{HostError, NodeSender, Peers, PublishedConfig};
 use tenure_rt::duplex::{self, OutputLimits, ReadEnd, WriteEnd};
 use tenure_rt::net::{Dialer, Incoming, Listener, Stream};
-use tenure_rt::tls::{PeerIdentity, User};
+use tenure_rt::tls::{AuthenticatedUser, PeerIdentity};
 use tenure_rt::{clock, lock, select, spawn};
 
 mod contacts;
@@ -66,7 +66,7 @@ struct MeshState {
     refusals: Mutex<HelloRefusalLog>,
     dialer: Dialer,
     sender: NodeSender,
-    published: Published,
+    published: PublishedConfig,
 }
 
 /// An open connection to a peer.
@@ -74,21 +74,21 @@ struct PeerLink {
     /// The number of this connection to the peer. Only the latest one counts.
     generation: u64,
     /// The header of every frame on this connection. It repeats what this server's hello said.
-    header: Header,
+    header: FrameHeader,
     /// The hello of the peer.
     hello: Hello,
     writer: WriteEnd,
 }
 
 /// A connection after both hellos.
-struct Met {
+struct HandshakenLink {
     stream: Stream,
     /// Data that arrived after the hello.
     input: BytesMut,
     /// The hello of the peer.
     hello: Hello,
     /// The header of this server's frames.
-    header: Header,
+    header: FrameHeader,
 }
 
 impl Mesh {
@@ -97,7 +97,7 @@ impl Mesh {
     /// directories.
     pub fn start(
         (contacts, dialer): (Contacts, Dialer),
-        published: Published,
+        published: PublishedConfig,
         handshake: PeerHandshake,
         store: StorePeers,
         listener: Listener,
@@ -124,16 +124,16 @@ impl Mesh {
     }
 
     /// For code that finds members at other addresses.
-    pub fn finder(&self) -> Finder {
-        Finder(Arc::clone(&self.shared))
+    pub fn finder(&self) -> DiscoveryHandle {
+        DiscoveryHandle(Arc::clone(&self.shared))
     }
 }
 
 /// Tells the connections at which addresses members were found.
 #[derive(Clone)]
-pub struct Finder(Arc<MeshState>);
+pub struct DiscoveryHandle(Arc<MeshState>);
 
-impl Finder {
+impl DiscoveryHandle {
     /// A member may listen for peers at `address`. The address need not be right, because the
     /// member's hello proves its identity.
     pub fn found(&self, node: NodeId, address: &str) {
@@ -261,14 +261,17 @@ impl MeshState {
     }
 
     /// Receives the hello of a peer, and admits or refuses it.
-    async fn greet_caller(&self, incoming: Incoming) -> Result<Met, (Option<NodeId>, LinkError)> {
+    async fn greet_caller(
+        &self,
+        incoming: Incoming,
+    ) -> Result<HandshakenLink, (Option<NodeId>, LinkError)> {
         let stream = incoming.greet().await;
         let mut stream = stream.map_err(|error| (None, error.into()))?;
         let mut input = BytesMut::new();
         let heard = peer_link::hear_first(&mut stream, &mut input).await;
         let hello = match heard.map_err(|error| (None, error))? {
-            First::Hello(hello) => hello,
-            First::Bootstrap(message) => {
+            FirstFrame::Hello(hello) => hello,
+            FirstFrame::Bootstrap(message) => {
                 let ended = self.answer_founder(&mut stream, &message).await;
                 return Err((Some(message.node), ended));
             }
@@ -278,14 +281,14 @@ impl MeshState {
         let admitted = admitted.map_err(|error| known(error.into()))?;
         let ours = self.admission().hello(hello.node);
         let message = match admitted {
-            Ok(()) => Body::Hello(ours),
-            Err(refusal) => Body::Refused(refusal),
+            Ok(()) => FrameBody::Hello(ours),
+            Err(refusal) => FrameBody::Refused(refusal),
         };
         let header = ours.header();
         let said = peer_link::say(&mut stream, &header, &message).await;
         said.map_err(known)?;
         admitted.map_err(|refusal| known(LinkError::Refused(refusal)))?;
-        Ok(Met {
+        Ok(HandshakenLink {
             stream,
             input,
             hello,
@@ -306,7 +309,7 @@ impl MeshState {
                 said.err().unwrap_or(LinkError::Closed)
             }
             Err(refusal) => {
-                let said = peer_link::say(stream, &ours, &Body::Refused(refusal)).await;
+                let said = peer_link::say(stream, &ours, &FrameBody::Refused(refusal)).await;
                 said.err().unwrap_or(LinkError::Refused(refusal))
             }
         }
@@ -359,15 +362,19 @@ impl MeshState {
         }
     }
 
-    async fn greet_called(self: &Arc<Self>, peer: NodeId, address: &str) -> Result<Met, LinkError> {
+    async fn greet_called(
+        self: &Arc<Self>,
+        peer: NodeId,
+        address: &str,
+    ) -> Result<HandshakenLink, LinkError> {
         let mut stream = peer_link::dial(&self.dialer, address).await?;
         let ours = self.admission().hello(peer);
         let header = ours.header();
-        peer_link::say(&mut stream, &header, &Body::Hello(ours)).await?;
+        peer_link::say(&mut stream, &header, &FrameBody::Hello(ours)).await?;
         let mut input = BytesMut::new();
         let heard = peer_link::hear_first(&mut stream, &mut input).await;
         let heard = heard.map_err(|error| self.identify_refuser(peer, address, error));
-        let First::Hello(hello) = heard? else {
+        let FirstFrame::Hello(hello) = heard? else {
             return Err(LinkError::Order);
         };
         let mut admitted = self.admit(&hello).await?;
@@ -376,10 +383,10 @@ impl MeshState {
             admitted = Err(HelloRefusal::NotMe { expected, found });
         }
         if let Err(refusal) = admitted {
-            peer_link::say(&mut stream, &header, &Body::Refused(refusal)).await?;
+            peer_link::say(&mut stream, &header, &FrameBody::Refused(refusal)).await?;
             return Err(LinkError::Refused(refusal));
         }
-        Ok(Met {
+        Ok(HandshakenLink {
             stream,
             input,
             hello,
@@ -413,7 +420,7 @@ impl MeshState {
     }
 
     /// Passes the messages of the peer to the node until the connection ends.
-    async fn run(&self, met: Met) -> LinkError {
+    async fn run(&self, met: HandshakenLink) -> LinkError {
         let (hello, caller) = (met.hello, met.stream.caller().clone());
         let peer = hello.node;
         // The level may have been stored since the peer was admitted.
@@ -442,7 +449,7 @@ impl MeshState {
     /// the new key connect again at once. No server loses two connections together, also if all drop
     /// the key at the same time: the sum of the places of both ends differs for each of its peers.
     async fn loses_proof(&self, peer: NodeId, caller: &PeerIdentity) {
-        caller.changes_from(&User::Server).await;
+        caller.changes_from(&AuthenticatedUser::Server).await;
         let config = self.published.now();
         let place = |node| {
             let mut members = config.members().iter().zip(1_u32..);
@@ -469,7 +476,7 @@ impl MeshState {
 
     /// The latest connection to a peer replaces the previous one. The peer has opened it, and knows
     /// better whether the previous one still works.
-    fn link_up(&self, hello: Hello, header: Header, writer: WriteEnd) -> u64 {
+    fn link_up(&self, hello: Hello, header: FrameHeader, writer: WriteEnd) -> u64 {
         let (peer, mut links) = (hello.node, lock(&self.links));
         let generation = links.get(&peer).map_or(1, |link| link.generation + 1);
         let link = PeerLink {

@@ -9,17 +9,17 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tenure_core::base::time::HostTime;
 use tenure_core::config::Principal;
-use tenure_core::node::input::{Ask, Request};
+use tenure_core::node::input::{ClientRequest, Request};
 use tenure_core::node::output::{Failure, Reply};
-use tenure_core::protocol::command::Client;
-use tenure_core::wire::client::{Asked, ServerConnection, StreamError};
+use tenure_core::protocol::command::RetryIdentity;
+use tenure_core::wire::client::{IncomingRequest, ServerConnection, StreamError};
 use tenure_host::metrics::ConnectionRefusal;
-use tenure_host::{ArrivalClock, NodeSender, Published, Replies, log_refused_credential};
+use tenure_host::{ArrivalClock, NodeSender, PublishedConfig, Replies, log_refused_credential};
 use tenure_rt::connection_limit::ConnectionLimit;
 use tenure_rt::duplex::{self, OutputLimits, ReadEnd, WriteEnd};
 use tenure_rt::net::{Incoming, Listener};
 use tenure_rt::sync::watch;
-use tenure_rt::tls::{PeerIdentity, User};
+use tenure_rt::tls::{AuthenticatedUser, PeerIdentity};
 use tenure_rt::{clock, lock, select, spawn, yield_now};
 
 /// Limits for answers that a client has not read. Above `deaf_above_bytes` the server reads no more
@@ -43,7 +43,7 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// closes all connections.
 pub async fn serve(
     listener: Listener,
-    config: Published,
+    config: PublishedConfig,
     sender: NodeSender,
     places: ConnectionLimit,
 ) {
@@ -53,7 +53,7 @@ pub async fn serve(
 /// Like [`serve`], with `patience` as the timeout for authentication.
 pub(crate) async fn serve_patiently(
     listener: Listener,
-    config: Published,
+    config: PublishedConfig,
     (sender, places): (NodeSender, ConnectionLimit),
     patience: Duration,
 ) {
@@ -129,16 +129,21 @@ enum CloseReason {
 #[derive(Clone)]
 struct NativeConnection {
     connection: Arc<Mutex<ServerConnection>>,
-    config: Published,
+    config: PublishedConfig,
     writer: WriteEnd,
     arrivals: ArrivalClock,
 }
 
 impl NativeConnection {
     /// Passes requests to the node, and refuses those for which it has no room.
-    fn submit(&self, asked: impl Iterator<Item = Asked>, from: IpAddr, conn: &tenure_host::Conn) {
+    fn submit(
+        &self,
+        asked: impl Iterator<Item = IncomingRequest>,
+        from: IpAddr,
+        conn: &tenure_host::Conn,
+    ) {
         let arrived = self.arrivals.earliest();
-        for Asked {
+        for IncomingRequest {
             number,
             mut request,
         } in asked
@@ -180,7 +185,7 @@ impl Replies for NativeConnection {
 async fn connection(
     incoming: Incoming,
     from: IpAddr,
-    (config, sender): (Published, NodeSender),
+    (config, sender): (PublishedConfig, NodeSender),
     arrivals: ArrivalClock,
     patience: Duration,
 ) -> Result<(), CloseReason> {
@@ -189,10 +194,10 @@ async fn connection(
     let user = caller.user();
     // A client without a certificate may still send an API key.
     let principal = user.principal();
-    if user == User::Root {
+    if user == AuthenticatedUser::Root {
         tracing::info!(target: "audit", user = "root", %from, "an operator with the token key connected");
     }
-    if let User::Refused(why) = &user {
+    if let AuthenticatedUser::Refused(why) = &user {
         log_refused_credential(Some(from), why);
     }
     let (writer, mut reader) = duplex::split(stream, LIMITS);
@@ -226,7 +231,7 @@ async fn read(
     patience: Duration,
 ) -> Result<(), CloseReason> {
     let mut input = BytesMut::new();
-    let mut asked: Vec<Asked> = Vec::new();
+    let mut asked: Vec<IncomingRequest> = Vec::new();
     // When the client must have authenticated, if it has not done so yet.
     let mut deadline = None;
     let mut began_as_tls = None;
@@ -252,7 +257,7 @@ async fn read(
                 let mut connection = lock(&shared.connection);
                 let user = caller.user();
                 connection.prove(user.principal());
-                if let User::Refused(why) = &user {
+                if let AuthenticatedUser::Refused(why) = &user {
                     log_refused_credential(Some(from), why);
                 }
                 // Otherwise its waiting requests could still get locks.
@@ -296,10 +301,10 @@ async fn read(
 /// already.
 fn name_holder(request: &mut Request, from: IpAddr) {
     request.from = Some(from);
-    if let Ask::Acquire(acquire) = &mut request.ask
+    if let ClientRequest::Acquire(acquire) = &mut request.ask
         && acquire.holder.is_empty()
         && request.principal == Principal::Local
-        && !matches!(request.client, Client::Session { .. })
+        && !matches!(request.client, RetryIdentity::Session { .. })
     {
         acquire.holder = from.to_string().into();
     }

@@ -5,7 +5,9 @@ use std::io;
 use std::time::Duration;
 use tenure_core::config::bootstrap::BootstrapMessage;
 use tenure_core::replica::message::Message;
-use tenure_core::wire::peer::{self, Body, Encoded, Frame, FrameError, Header, HelloRefusal};
+use tenure_core::wire::peer::{
+    self, EncodedFrame, Frame, FrameBody, FrameError, FrameHeader, HelloRefusal,
+};
 use tenure_rt::clock;
 use tenure_rt::duplex::ReadEnd;
 use tenure_rt::net::{Dialer, Stream};
@@ -42,7 +44,7 @@ pub(crate) enum LinkError {
     #[error("it refuses this server: {refusal}")]
     Unwelcome {
         /// The server that answered, according to its frame.
-        by: Header,
+        by: FrameHeader,
         /// The reason.
         refusal: HelloRefusal,
     },
@@ -55,7 +57,7 @@ pub(crate) enum LinkError {
 }
 
 /// Adds a frame to the output.
-pub(crate) fn put(encoded: &Encoded, out: &mut BytesMut) {
+pub(crate) fn put(encoded: &EncodedFrame, out: &mut BytesMut) {
     for chunk in encoded.chunks() {
         out.extend_from_slice(chunk);
     }
@@ -64,8 +66,8 @@ pub(crate) fn put(encoded: &Encoded, out: &mut BytesMut) {
 /// Sends one of the first frames of a connection.
 pub(crate) async fn say(
     stream: &mut Stream,
-    header: &Header,
-    body: &Body,
+    header: &FrameHeader,
+    body: &FrameBody,
 ) -> Result<(), LinkError> {
     let mut output = BytesMut::new();
     put(&peer::encode(header, body), &mut output);
@@ -81,7 +83,7 @@ pub(crate) async fn send_bootstrap(
     say(
         stream,
         &peer::bootstrap_header(&message),
-        &Body::Bootstrap(message),
+        &FrameBody::Bootstrap(message),
     )
     .await
 }
@@ -91,8 +93,7 @@ pub(crate) async fn dial(dialer: &Dialer, address: &str) -> Result<Stream, LinkE
     Ok(dialer.dial(address, DIAL_PATIENCE).await?)
 }
 
-/// The first frame of a connection.
-pub(crate) enum First {
+pub(crate) enum FirstFrame {
     /// The hello of a server that has a cluster.
     Hello(peer::Hello),
     /// The question of a server that wants to found a cluster, or the answer to such a question.
@@ -103,7 +104,7 @@ pub(crate) enum First {
 pub(crate) async fn hear_first(
     stream: &mut Stream,
     input: &mut BytesMut,
-) -> Result<First, LinkError> {
+) -> Result<FirstFrame, LinkError> {
     let frame = async {
         loop {
             if let Some(frame) = peer::decode(input)? {
@@ -117,10 +118,10 @@ pub(crate) async fn hear_first(
     let frame = clock::timeout(HELLO_PATIENCE, frame);
     let Frame { header: by, body } = frame.await.ok_or(LinkError::Silent)??;
     match body {
-        Body::Hello(hello) => Ok(First::Hello(hello)),
-        Body::Bootstrap(message) => Ok(First::Bootstrap(message)),
-        Body::Refused(refusal) => Err(LinkError::Unwelcome { by, refusal }),
-        Body::Message(_) => Err(LinkError::Order),
+        FrameBody::Hello(hello) => Ok(FirstFrame::Hello(hello)),
+        FrameBody::Bootstrap(message) => Ok(FirstFrame::Bootstrap(message)),
+        FrameBody::Refused(refusal) => Err(LinkError::Unwelcome { by, refusal }),
+        FrameBody::Message(_) => Err(LinkError::Order),
     }
 }
 
@@ -134,9 +135,9 @@ pub(crate) async fn hear_message(
         if let Some(Frame { header: by, body }) = peer::decode(input)? {
             hello.check(&by)?;
             return match body {
-                Body::Message(message) => Ok(message),
-                Body::Refused(refusal) => Err(LinkError::Unwelcome { by, refusal }),
-                Body::Hello(_) | Body::Bootstrap(_) => Err(LinkError::Order),
+                FrameBody::Message(message) => Ok(message),
+                FrameBody::Refused(refusal) => Err(LinkError::Unwelcome { by, refusal }),
+                FrameBody::Hello(_) | FrameBody::Bootstrap(_) => Err(LinkError::Order),
             };
         }
         let read = clock::timeout(SILENCE_MAX, reader.read(input));

@@ -8,7 +8,7 @@ use tenure_core::base::ids::{Ballot, RecordNo, Slot};
 use tenure_core::config::Membership;
 use tenure_core::entry::Entry;
 use tenure_core::replica::record::Record;
-use tenure_host::{Appended, DiskJob, Group, Log};
+use tenure_host::{Appended, DiskJob, Log, SealedGroup};
 use tenure_rt::net::{Listener, Stream};
 use tenure_rt::{block_on, clock};
 
@@ -18,22 +18,22 @@ mod native;
 
 /// A log that these tests never write to.
 struct NoLog;
-struct Nothing;
+struct NoGroup;
 
-impl Group for Nothing {
+impl SealedGroup for NoGroup {
     fn sync(self) -> io::Result<()> {
         Ok(())
     }
 }
 
 impl Log for NoLog {
-    type Group = Nothing;
+    type Group = NoGroup;
     type Truncation = ();
     fn append(&mut self, _: RecordNo, _: &Record) -> io::Result<Appended> {
         Ok(Appended::Yes)
     }
-    fn seal(&mut self) -> io::Result<Nothing> {
-        Ok(Nothing)
+    fn seal(&mut self) -> io::Result<NoGroup> {
+        Ok(NoGroup)
     }
     fn promise(&mut self, _: Ballot, _: Option<Membership>) -> DiskJob<()> {
         Box::new(|| Ok(()))

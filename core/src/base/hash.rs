@@ -18,9 +18,9 @@ pub fn hash64_after(seed: u64, bytes: &[u8]) -> u64 {
 
 /// The hash of bytes that arrive in pieces. It does not depend on how they are divided.
 #[derive(Clone, Default)]
-pub struct Stream64(Xxh3Default);
+pub struct StreamHasher(Xxh3Default);
 
-impl Stream64 {
+impl StreamHasher {
     /// Creates the hash of no bytes.
     pub fn new() -> Self {
         Self::default()
@@ -37,7 +37,7 @@ impl Stream64 {
     }
 }
 
-impl fmt::Debug for Stream64 {
+impl fmt::Debug for StreamHasher {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Stream64({:016x})", self.digest())
     }

@@ -54,7 +54,7 @@ pub const COMMAND_BYTES_MAX: usize = 24 << 10;
 pub const ENTRY_COST_MAX: usize = 256;
 /// Entries that a leader proposes for one sync of its log.
 pub const GROUP_ENTRIES_MAX: usize = 4;
-/// Work after which a round applies no further entry (`Node::work`), less than a millisecond.
+/// Work after which a round applies no further entry (`TreeNode::work`), less than a millisecond.
 pub const APPLY_WORK_MAX: u64 = 32 << 10;
 
 /// Slots that a leader may have open: proposed and not decided.

@@ -9,7 +9,7 @@ use core::fmt;
 
 mod key_binding;
 
-pub use key_binding::{Act, Bound, PrivateKey, PublicKey, Signature};
+pub use key_binding::{Bound, PrivateKey, PublicKey, Signature, SignedAction};
 
 /// The 32 bytes that prove a grant or a session (rule 24).
 #[derive(Clone, Copy, Eq, PartialEq)]

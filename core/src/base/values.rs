@@ -10,7 +10,7 @@ mod invitation;
 mod path;
 
 pub use address::{Address, AddressError};
-pub use duration::{Span, SpanError};
+pub use duration::{DurationError, ParsedDuration};
 pub use invisible_chars::{has_invisible, with_invisibility};
 pub use invitation::Invitation;
 pub use path::{PathError, check_path};

@@ -1,12 +1,12 @@
 //! Handles answers: their effect on calls, on the session, and on the grants.
 
-use super::pending::{PendingRequest, Purpose};
+use super::pending::{PendingRequest, RequestPurpose};
 use super::{CallId, Client, Failed, Loss, Output};
 use crate::base::ids::RequestId;
 use crate::base::limits::DEDUPE_MS;
 use crate::base::time::HostTime;
 use crate::base::token::SessionText;
-use crate::node::input::{Ask, Proof, Token};
+use crate::node::input::{ClientRequest, Proof, Token};
 use crate::protocol::answer::{Answer, Grant};
 use crate::protocol::command;
 use crate::wire::client::{AnswerError, Rejection, ServerMessage};
@@ -64,9 +64,12 @@ impl Client {
         };
         let can_be_missed = match self.pending.get(&id) {
             Some(pending) => match pending.kind {
-                Purpose::Call(_) => pending.ask.is_query(),
-                Purpose::Quiet => true,
-                Purpose::Open | Purpose::Resume | Purpose::KeepAlive | Purpose::Renewal(_) => false,
+                RequestPurpose::Call(_) => pending.ask.is_query(),
+                RequestPurpose::Quiet => true,
+                RequestPurpose::Open
+                | RequestPurpose::Resume
+                | RequestPurpose::KeepAlive
+                | RequestPurpose::Renewal(_) => false,
             },
             None => id != RequestId::default(),
         };
@@ -103,7 +106,7 @@ impl Client {
         if let Some(pending) = self.pending.get_mut(&id) {
             pending.is_queued = true;
             let first = pending.ticket.replace(ticket).is_none();
-            if first && pending.kind == Purpose::Quiet {
+            if first && pending.kind == RequestPurpose::Quiet {
                 let is_of_session = pending.seq().is_some();
                 self.leave_queue(id, ticket, is_of_session);
             }
@@ -122,9 +125,9 @@ impl Client {
     }
 
     /// Releases a grant whose caller has given up the call.
-    fn release_unwanted(&mut self, ask: &Ask, (grant, token): (&Grant, Token)) {
+    fn release_unwanted(&mut self, ask: &ClientRequest, (grant, token): (&Grant, Token)) {
         // A caller that gave up a conversion holds neither the old nor the new grant.
-        if let Ask::Convert(convert) = ask {
+        if let ClientRequest::Convert(convert) = ask {
             drop(self.lose(convert.fence, Loss::Converted));
         }
         self.release_quietly(Proof::of(grant, token), grant.entered > 0);
@@ -132,7 +135,7 @@ impl Client {
 
     fn accepted(&mut self, id: RequestId, pending: &PendingRequest, reply: ServerMessage) {
         let sent = pending.first_sent.unwrap_or(self.now);
-        if let Ask::Convert(convert) = &pending.ask {
+        if let ClientRequest::Convert(convert) = &pending.ask {
             self.no_more_converting(convert.fence, id);
         }
         if let ServerMessage::SessionContents {
@@ -144,7 +147,7 @@ impl Client {
         if let ServerMessage::Resumed { .. } = reply {
             return self.session_resumed();
         }
-        if let (Purpose::Renewal(fence), ServerMessage::Verdict(_, verdict)) =
+        if let (RequestPurpose::Renewal(fence), ServerMessage::Verdict(_, verdict)) =
             (pending.kind, &reply)
         {
             if self.no_more_renewing(fence, id) {
@@ -166,19 +169,21 @@ impl Client {
             }
             (Answer::Renewed { .. }, _) => self.on_renewed((id, pending.kind), sent, reply),
             (Answer::Granted(grant), Some(token)) => match pending.kind {
-                Purpose::Call(_) if pending.terms.by_proof => self.finish(pending.kind, Ok(reply)),
-                Purpose::Call(call) => {
+                RequestPurpose::Call(_) if pending.terms.by_proof => {
+                    self.finish(pending.kind, Ok(reply))
+                }
+                RequestPurpose::Call(call) => {
                     let granted = (&grant.clone(), token);
-                    if let Ask::Convert(convert) = &pending.ask {
+                    if let ClientRequest::Convert(convert) = &pending.ask {
                         return self.converted((convert.fence, call), granted, reply);
                     }
                     self.granted(sent, (call, pending.terms.renew), granted, reply);
                 }
-                Purpose::Quiet
-                | Purpose::Open
-                | Purpose::Resume
-                | Purpose::KeepAlive
-                | Purpose::Renewal(_) => {
+                RequestPurpose::Quiet
+                | RequestPurpose::Open
+                | RequestPurpose::Resume
+                | RequestPurpose::KeepAlive
+                | RequestPurpose::Renewal(_) => {
                     self.release_unwanted(&pending.ask, (grant, token));
                 }
             },
@@ -192,7 +197,7 @@ impl Client {
 
     fn on_renewed(
         &mut self,
-        (id, kind): (RequestId, Purpose),
+        (id, kind): (RequestId, RequestPurpose),
         sent: HostTime,
         reply: ServerMessage,
     ) {
@@ -240,21 +245,21 @@ impl Client {
         let is_log_asked = no.slot.is_some() && code != codes::LATE.number;
         let loss = if no.hard { Loss::Killed } else { Loss::Session };
         match pending.kind {
-            Purpose::KeepAlive => {
+            RequestPurpose::KeepAlive => {
                 self.session.keeping = None;
                 match gone {
                     true => self.session_gone(loss),
                     false => self.session_not_kept(),
                 }
             }
-            Purpose::Resume if later => self.rejoin_at(now.plus(Duration::from_millis(50))),
+            RequestPurpose::Resume if later => self.rejoin_at(now.plus(Duration::from_millis(50))),
             // The session's grants live until its ttl ends, and an operator may restore the user's
             // rights.
-            Purpose::Resume if is_of_rights(code) => {
+            RequestPurpose::Resume if is_of_rights(code) => {
                 self.rejoin_at(now.plus(Duration::from_secs(1)))
             }
-            Purpose::Resume => self.session_gone(loss),
-            Purpose::Renewal(fence) => {
+            RequestPurpose::Resume => self.session_gone(loss),
+            RequestPurpose::Renewal(fence) => {
                 let later = later || is_of_rights(code);
                 let counts = self.no_more_renewing(fence, id);
                 match later || self.is_being_converted(fence) {
@@ -263,17 +268,17 @@ impl Client {
                     false => {}
                 }
             }
-            Purpose::Open if !later => self.session_refused(&no),
-            Purpose::Open | Purpose::Call(_) | Purpose::Quiet if later => {
+            RequestPurpose::Open if !later => self.session_refused(&no),
+            RequestPurpose::Open | RequestPurpose::Call(_) | RequestPurpose::Quiet if later => {
                 self.retry(id, pending, no)
             }
-            Purpose::Open | Purpose::Call(_) | Purpose::Quiet => {
+            RequestPurpose::Open | RequestPurpose::Call(_) | RequestPurpose::Quiet => {
                 let in_doubt = pending.is_doubtful && !speaks_of_all(now, &pending, &no);
                 if in_doubt {
                     no.outcome = Outcome::Unknown;
                 }
                 match pending.terms.aside.take() {
-                    Some(hold) if pending.kind != Purpose::Quiet && !in_doubt => {
+                    Some(hold) if pending.kind != RequestPurpose::Quiet && !in_doubt => {
                         self.take_back(*hold);
                     }
                     aside => self.give_up_aside(aside),
@@ -301,19 +306,19 @@ impl Client {
     /// Handles what a refusal means for the grant or session of the request. A refused renewal
     /// means that the grant is lost, unless a conversion may have replaced it. A refused conversion
     /// leaves the grant as it was, if it was held. A session stays open if closing it was refused.
-    fn refused(&mut self, ask: &Ask, id: RequestId, code: u16) {
+    fn refused(&mut self, ask: &ClientRequest, id: RequestId, code: u16) {
         let mut over = None;
-        if let Ask::CloseSession { .. } = ask {
+        if let ClientRequest::CloseSession { .. } = ask {
             self.session.set_closing(false);
         }
-        if let Ask::Renew { proof, .. } = ask {
+        if let ClientRequest::Renew { proof, .. } = ask {
             let counts = self.no_more_renewing(proof.fence, id);
             over = (counts && !self.is_being_converted(proof.fence)).then_some(proof.fence);
         }
-        if let Ask::Transfer { proof, .. } = ask {
+        if let ClientRequest::Transfer { proof, .. } = ask {
             over = (code == codes::NOT_HELD.number).then_some(proof.fence);
         }
-        if let Ask::Convert(convert) = ask {
+        if let ClientRequest::Convert(convert) = ask {
             self.no_more_converting(convert.fence, id);
             // The grant may also have become another one whose answer was lost, and which has
             // ended.
@@ -325,8 +330,8 @@ impl Client {
         }
     }
 
-    pub(super) fn finish(&mut self, kind: Purpose, result: Result<ServerMessage, Failed>) {
-        if let Purpose::Call(call) = kind {
+    pub(super) fn finish(&mut self, kind: RequestPurpose, result: Result<ServerMessage, Failed>) {
+        if let RequestPurpose::Call(call) = kind {
             self.answer(call, result);
         }
     }
@@ -344,7 +349,7 @@ impl Client {
 /// session, and for a while if it has a key. A request with neither can be repeated without harm.
 fn speaks_of_all(now: HostTime, pending: &PendingRequest, no: &Rejection) -> bool {
     let is_remembered = match (pending.client, pending.first_sent) {
-        (Some(command::Client::Key(_)), Some(sent)) => {
+        (Some(command::RetryIdentity::Key(_)), Some(sent)) => {
             now.since(sent) < Duration::from_millis(DEDUPE_MS)
         }
         (Some(_), _) | (None, _) => true,

@@ -1,9 +1,9 @@
 //! Requests until they are answered. A request has the same id at every server that it is sent to.
 
-use super::link::Phase;
-use super::pending::{PendingRequest, Purpose, Terms};
+use super::link::LinkPhase;
+use super::pending::{PendingRequest, RequestOptions, RequestPurpose};
 use super::{
-    CALLS_MAX, CallId, Client, Failed, HOLDS_MAX, Loss, Output, OwnGrant, PENDING_MAX, Want,
+    CALLS_MAX, CallId, Client, ClientCall, Failed, HOLDS_MAX, HeldGrant, Loss, Output, PENDING_MAX,
 };
 use crate::base::ids::{RequestId, TicketId};
 use crate::base::limits::{
@@ -11,9 +11,9 @@ use crate::base::limits::{
     REASON_BYTES_MAX, VALUE_BYTES_MAX,
 };
 use crate::base::time::HostTime;
-use crate::node::input::{Ask, Convert, Proof, Query, Timing};
+use crate::node::input::{ClientRequest, Convert, Proof, Query, RequestTiming};
 use crate::protocol::command::{self, Acquire, Force, Kill};
-use crate::protocol::lock_set::Parts;
+use crate::protocol::lock_set::LockSet;
 use crate::wire::client::Rejection;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -22,7 +22,7 @@ use core::time::Duration;
 
 impl Client {
     /// Starts a call of the caller.
-    pub(super) fn call(&mut self, call: CallId, want: Want) {
+    pub(super) fn call(&mut self, call: CallId, want: ClientCall) {
         assert!(!self.calls.contains_key(&call), "a call id is used once");
         if let Err(failed) = self.start(call, want) {
             let result = Err(failed);
@@ -30,30 +30,30 @@ impl Client {
         }
     }
 
-    fn start(&mut self, call: CallId, want: Want) -> Result<(), Failed> {
+    fn start(&mut self, call: CallId, want: ClientCall) -> Result<(), Failed> {
         if self.has_no_room_for(&want) {
             return Err(Failed::Busy);
         }
         if let Some(what) = out_of_bounds(&want) {
             return Err(Failed::Invalid(what));
         }
-        let mut terms = Terms {
-            counts: matches!(&want, Want::Ask(ask) if must_count(ask)),
-            ..Terms::default()
+        let mut terms = RequestOptions {
+            counts: matches!(&want, ClientCall::Ask(ask) if must_count(ask)),
+            ..RequestOptions::default()
         };
         let ask = self.ask_for(want, &mut terms)?;
         let give_up = self.now.plus(self.settings.patience);
-        let mut pending = PendingRequest::new(Purpose::Call(call), ask, give_up);
+        let mut pending = PendingRequest::new(RequestPurpose::Call(call), ask, give_up);
         pending.terms = terms;
         let id = self.new_id();
-        if let Ask::Convert(convert) = &pending.ask
+        if let ClientRequest::Convert(convert) = &pending.ask
             && let Some(hold) = self.holds.get_mut(&convert.fence)
         {
             hold.converting = Some(id);
         }
         self.calls.insert(call, id);
         self.wake_by(give_up);
-        let claims = matches!(pending.ask, Ask::Acquire(_));
+        let claims = matches!(pending.ask, ClientRequest::Acquire(_));
         self.pending.insert(id, pending);
         if claims {
             self.reopen();
@@ -64,55 +64,62 @@ impl Client {
 
     /// Whether there is no room for another call. A client can always release what it holds,
     /// because there are no more such calls than grants.
-    fn has_no_room_for(&self, want: &Want) -> bool {
+    fn has_no_room_for(&self, want: &ClientCall) -> bool {
         let is_full = self.calls.len() >= CALLS_MAX;
         match want {
-            Want::CloseSession => false,
-            Want::Release { fence } => !self.holds.contains_key(fence) && is_full,
-            Want::Ask(ask) => {
+            ClientCall::CloseSession => false,
+            ClientCall::Release { fence } => !self.holds.contains_key(fence) && is_full,
+            ClientCall::Ask(ask) => {
                 let proof = ask.gives_back();
                 is_full && proof.is_none_or(|proof| !self.holds.contains_key(&proof.fence))
             }
-            Want::Acquire { .. } => {
+            ClientCall::Acquire { .. } => {
                 is_full || self.holds.len() >= HOLDS_MAX || self.pending.len() >= PENDING_MAX
             }
-            Want::Convert { .. } | Want::Renew { .. } => is_full,
+            ClientCall::Convert { .. } | ClientCall::Renew { .. } => is_full,
         }
     }
 
     /// The request to send for a call. The client stops relying on a grant that the request
     /// releases.
-    fn ask_for(&mut self, want: Want, terms: &mut Terms) -> Result<Ask, Failed> {
+    fn ask_for(
+        &mut self,
+        want: ClientCall,
+        terms: &mut RequestOptions,
+    ) -> Result<ClientRequest, Failed> {
         match want {
-            Want::Acquire { acquire, renew } => {
+            ClientCall::Acquire { acquire, renew } => {
                 terms.renew = renew;
                 terms.wait = Duration::from_millis(acquire.wait_ms);
-                Ok(Ask::Acquire(acquire))
+                Ok(ClientRequest::Acquire(acquire))
             }
-            Want::Release { fence } => {
+            ClientCall::Release { fence } => {
                 terms.counts = self.counts(fence);
                 let proof = self.let_go(fence).ok_or(Failed::NotMine(fence));
-                proof.map(|proof| Ask::Release { proof, all: false })
+                proof.map(|proof| ClientRequest::Release { proof, all: false })
             }
-            Want::Convert {
+            ClientCall::Convert {
                 fence,
                 parts,
                 wait_ms,
             } => {
                 terms.wait = Duration::from_millis(wait_ms);
                 let proof = self.proof_to_convert(fence, &parts)?;
-                Ok(Ask::Convert(proof.convert(parts, wait_ms)))
+                Ok(ClientRequest::Convert(proof.convert(parts, wait_ms)))
             }
-            Want::Renew {
+            ClientCall::Renew {
                 proof,
                 ttl_ms,
                 follows,
             } => {
                 terms.follows = follows;
-                self.ask_for(Want::Ask(Ask::Renew { proof, ttl_ms }), terms)
+                self.ask_for(
+                    ClientCall::Ask(ClientRequest::Renew { proof, ttl_ms }),
+                    terms,
+                )
             }
-            Want::CloseSession => self.close(),
-            Want::Ask(ask) => {
+            ClientCall::CloseSession => self.close(),
+            ClientCall::Ask(ask) => {
                 self.note_effect(&ask, terms)?;
                 Ok(ask)
             }
@@ -120,36 +127,40 @@ impl Client {
     }
 
     /// Prepares for the effect that a request has on a grant, if that is one of this client.
-    fn note_effect(&mut self, ask: &Ask, terms: &mut Terms) -> Result<(), Failed> {
-        if let Ask::Release { proof, all: false } = ask {
+    fn note_effect(
+        &mut self,
+        ask: &ClientRequest,
+        terms: &mut RequestOptions,
+    ) -> Result<(), Failed> {
+        if let ClientRequest::Release { proof, all: false } = ask {
             terms.counts = self.counts(proof.fence);
             self.let_go(proof.fence);
         } else if let Some(proof) = ask.gives_back() {
             self.holds.remove(&proof.fence);
-        } else if let Ask::Transfer { proof, .. } = ask {
+        } else if let ClientRequest::Transfer { proof, .. } = ask {
             terms.aside = self.put_aside(proof.fence).map(Box::new);
-        } else if let Ask::Renew { proof, ttl_ms } = ask {
+        } else if let ClientRequest::Renew { proof, ttl_ms } = ask {
             self.shorten(proof.fence, *ttl_ms);
             let own = self.holds.get(&proof.fence).filter(|_| ttl_ms.is_some());
-            terms.follows = terms.follows.or(own.and_then(OwnGrant::renewal));
-        } else if let Ask::Convert(convert) = ask {
+            terms.follows = terms.follows.or(own.and_then(HeldGrant::renewal));
+        } else if let ClientRequest::Convert(convert) = ask {
             if self.holds.contains_key(&convert.fence) {
                 let what = "a grant of this client is converted by its guard";
                 return Err(Failed::Invalid(what));
             }
             terms.by_proof = true;
             terms.wait = Duration::from_millis(convert.wait_ms);
-        } else if let Ask::Watch(watch) = ask {
+        } else if let ClientRequest::Watch(watch) = ask {
             terms.wait = Duration::from_millis(watch.wait_ms);
         }
         Ok(())
     }
 
-    fn close(&mut self) -> Result<Ask, Failed> {
+    fn close(&mut self) -> Result<ClientRequest, Failed> {
         let session = self.session.id().ok_or(Failed::SessionLost)?;
         self.session.set_closing(true);
         self.lose_session(session, Loss::Session);
-        Ok(Ask::CloseSession { session })
+        Ok(ClientRequest::CloseSession { session })
     }
 
     /// Gives up a call, because the caller no longer wants its result.
@@ -174,15 +185,15 @@ impl Client {
             self.drop_pending(id);
             return self.give_up_aside(aside);
         }
-        pending.kind = Purpose::Quiet;
+        pending.kind = RequestPurpose::Quiet;
         pending.give_up = give_up;
         // A server that has not seen the claim must not queue it.
-        if let Ask::Acquire(Acquire { wait_ms, .. }) | Ask::Convert(Convert { wait_ms, .. }) =
-            &mut pending.ask
+        if let ClientRequest::Acquire(Acquire { wait_ms, .. })
+        | ClientRequest::Convert(Convert { wait_ms, .. }) = &mut pending.ask
         {
             *wait_ms = 0;
         }
-        if pending.gives_back() || matches!(pending.ask, Ask::Acquire(_)) {
+        if pending.gives_back() || matches!(pending.ask, ClientRequest::Acquire(_)) {
             pending.give_up = HostTime::MAX;
         }
         if let Some(parts) = pending.claimed() {
@@ -197,41 +208,55 @@ impl Client {
     /// Cancels a waiting claim that no caller wants any more. Only a session itself can cancel its
     /// claims.
     pub(super) fn leave_queue(&mut self, claim: RequestId, ticket: TicketId, is_of_session: bool) {
-        let terms = Terms {
+        let terms = RequestOptions {
             counts: is_of_session,
             cancels: Some(claim),
-            ..Terms::default()
+            ..RequestOptions::default()
         };
-        self.attempt_with(Purpose::Quiet, Ask::Cancel { ticket }, terms);
+        self.attempt_with(
+            RequestPurpose::Quiet,
+            ClientRequest::Cancel { ticket },
+            terms,
+        );
     }
 
     /// Sends a request of the client itself, under a new id.
-    pub(super) fn attempt(&mut self, kind: Purpose, ask: Ask) {
-        self.attempt_with(kind, ask, Terms::default());
+    pub(super) fn attempt(&mut self, kind: RequestPurpose, ask: ClientRequest) {
+        self.attempt_with(kind, ask, RequestOptions::default());
     }
 
     /// Like [`Self::attempt`], with other terms than the default ones.
-    pub(super) fn attempt_with(&mut self, kind: Purpose, ask: Ask, terms: Terms) {
+    pub(super) fn attempt_with(
+        &mut self,
+        kind: RequestPurpose,
+        ask: ClientRequest,
+        terms: RequestOptions,
+    ) {
         let id = self.new_id();
-        if kind == Purpose::KeepAlive {
+        if kind == RequestPurpose::KeepAlive {
             self.session.keeping = Some(id);
         }
         // A renewal without a quick answer is tried at another server while there is time.
         let patience = match kind {
-            Purpose::KeepAlive => self.session.ttl() / 6,
-            Purpose::Renewal(fence) => {
-                self.holds.get(&fence).map_or(Duration::ZERO, OwnGrant::ttl) / 6
+            RequestPurpose::KeepAlive => self.session.ttl() / 6,
+            RequestPurpose::Renewal(fence) => {
+                self.holds
+                    .get(&fence)
+                    .map_or(Duration::ZERO, HeldGrant::ttl)
+                    / 6
             }
-            Purpose::Call(_) | Purpose::Quiet | Purpose::Resume | Purpose::Open => {
-                self.settings.patience
-            }
+            RequestPurpose::Call(_)
+            | RequestPurpose::Quiet
+            | RequestPurpose::Resume
+            | RequestPurpose::Open => self.settings.patience,
         };
         let give_up = match kind {
             // With another id it could open a second session besides one whose answer was lost.
-            Purpose::Quiet | Purpose::Open => HostTime::MAX,
-            Purpose::Call(_) | Purpose::Resume | Purpose::KeepAlive | Purpose::Renewal(_) => {
-                self.now.plus(patience.min(self.settings.patience))
-            }
+            RequestPurpose::Quiet | RequestPurpose::Open => HostTime::MAX,
+            RequestPurpose::Call(_)
+            | RequestPurpose::Resume
+            | RequestPurpose::KeepAlive
+            | RequestPurpose::Renewal(_) => self.now.plus(patience.min(self.settings.patience)),
         };
         let mut pending = PendingRequest::new(kind, ask, give_up);
         pending.terms = terms;
@@ -241,9 +266,9 @@ impl Client {
     }
 
     /// Releases the grant of these locks at the time `at`. No caller waits for the answer.
-    pub(super) fn release_at(&mut self, at: HostTime, proof: Proof, parts: &Parts) {
-        let ask = Ask::Release { proof, all: true };
-        let mut pending = PendingRequest::new(Purpose::Quiet, ask, HostTime::MAX);
+    pub(super) fn release_at(&mut self, at: HostTime, proof: Proof, parts: &LockSet) {
+        let ask = ClientRequest::Release { proof, all: true };
+        let mut pending = PendingRequest::new(RequestPurpose::Quiet, ask, HostTime::MAX);
         pending.again_at = Some(at);
         let id = self.new_id();
         self.pending.insert(id, pending);
@@ -271,10 +296,10 @@ impl Client {
     /// have been granted.
     fn renumbered(&mut self, id: RequestId) -> RequestId {
         let again = |pending: &PendingRequest| {
-            let renews = matches!(pending.ask, Ask::Renew { .. });
+            let renews = matches!(pending.ask, ClientRequest::Renew { .. });
             let is_sent = pending.first_sent.is_some();
             pending.stands_back
-                || is_sent && (renews || matches!(pending.kind, Purpose::Renewal(_)))
+                || is_sent && (renews || matches!(pending.kind, RequestPurpose::Renewal(_)))
         };
         if !self.pending.get(&id).is_some_and(again) {
             return id;
@@ -284,7 +309,7 @@ impl Client {
         };
         let fresh = self.new_id();
         (pending.first_sent, pending.stands_back) = (None, false);
-        if let Purpose::Call(call) = pending.kind {
+        if let RequestPurpose::Call(call) = pending.kind {
             self.calls.insert(call, fresh);
         }
         self.pending.insert(fresh, pending);
@@ -296,11 +321,11 @@ impl Client {
         let Some(pending) = self.pending.get(&id) else {
             return;
         };
-        let joins = matches!(pending.kind, Purpose::Open | Purpose::Resume);
+        let joins = matches!(pending.kind, RequestPurpose::Open | RequestPurpose::Resume);
         let may = match self.link.phase {
-            Phase::Ready => true,
-            Phase::Joining => joins,
-            Phase::Down(_) | Phase::Connecting(_) | Phase::Greeting(_) => false,
+            LinkPhase::Ready => true,
+            LinkPhase::Joining => joins,
+            LinkPhase::Down(_) | LinkPhase::Connecting(_) | LinkPhase::Greeting(_) => false,
         };
         let is_due = pending.again_at.is_none_or(|at| at <= self.now);
         if !may || pending.sent.is_some() || !is_due {
@@ -330,8 +355,8 @@ impl Client {
         pending.sent = Some(self.now);
         pending.again_at = None;
         let late_at = pending.late_at(self.settings.share());
-        pending.sent_after = (client != command::Client::None).then_some(self.log_index);
-        let timing = Timing {
+        pending.sent_after = (client != command::RetryIdentity::None).then_some(self.log_index);
+        let timing = RequestTiming {
             arrived: None,
             sent_after: pending.sent_after,
             follows: pending.terms.follows,
@@ -339,8 +364,8 @@ impl Client {
         self.caller
             .ask_timed(id, &client, &pending.ask, timing, &mut self.outgoing);
         let renewed = match (&pending.ask, pending.kind) {
-            (Ask::Renew { proof, .. }, _) => Some(proof.fence),
-            (_, Purpose::Renewal(fence)) => Some(fence),
+            (ClientRequest::Renew { proof, .. }, _) => Some(proof.fence),
+            (_, RequestPurpose::Renewal(fence)) => Some(fence),
             _ => None,
         };
         if let Some(hold) = renewed.and_then(|fence| self.holds.get_mut(&fence)) {
@@ -353,7 +378,8 @@ impl Client {
     /// be what the other request waits for. A claim that enters a grant would lose it again if that
     /// grant is about to be released.
     fn must_wait(&self, pending: &PendingRequest) -> bool {
-        let (Purpose::Call(_), Ask::Acquire(claim)) = (pending.kind, &pending.ask) else {
+        let (RequestPurpose::Call(_), ClientRequest::Acquire(claim)) = (pending.kind, &pending.ask)
+        else {
             return false;
         };
         pending.first_sent.is_none() && self.given_up.meets(&claim.parts)
@@ -380,7 +406,7 @@ impl Client {
     /// Ends all claims that a caller waits for.
     pub(super) fn fail_claims(&mut self, no: &Rejection) {
         let claims = self.pending.extract_if(.., |_, pending| is_wanted(pending));
-        let kinds: Vec<Purpose> = claims.map(|(_, pending)| pending.kind).collect();
+        let kinds: Vec<RequestPurpose> = claims.map(|(_, pending)| pending.kind).collect();
         for kind in kinds {
             self.finish(kind, Err(Failed::Rejected(no.clone())));
         }
@@ -389,9 +415,10 @@ impl Client {
     /// Ends the calls that no server has received.
     pub(super) fn fail_unheard(&mut self) {
         let is_unheard =
-            |of: &PendingRequest| matches!(of.kind, Purpose::Call(_)) && !of.may_be_done();
+            |of: &PendingRequest| matches!(of.kind, RequestPurpose::Call(_)) && !of.may_be_done();
         let unheard = self.pending.iter().filter(|(_, of)| is_unheard(of));
-        let unheard: Vec<(RequestId, Purpose)> = unheard.map(|(id, of)| (*id, of.kind)).collect();
+        let unheard: Vec<(RequestId, RequestPurpose)> =
+            unheard.map(|(id, of)| (*id, of.kind)).collect();
         for (id, kind) in unheard {
             self.finish(kind, Err(Failed::TimedOut { sent: false }));
             self.drop_pending(id);
@@ -449,7 +476,7 @@ impl Client {
             aside => self.give_up_aside(aside),
         }
         match kind {
-            Purpose::Call(_) => {
+            RequestPurpose::Call(_) => {
                 let failed = self.failure(id, goes_on || may_be_done);
                 self.finish(kind, Err(failed));
                 if goes_on {
@@ -457,8 +484,11 @@ impl Client {
                 }
                 self.drop_pending(id);
             }
-            Purpose::Quiet => self.doubt(id),
-            Purpose::Open | Purpose::Resume | Purpose::KeepAlive | Purpose::Renewal(_) => {
+            RequestPurpose::Quiet => self.doubt(id),
+            RequestPurpose::Open
+            | RequestPurpose::Resume
+            | RequestPurpose::KeepAlive
+            | RequestPurpose::Renewal(_) => {
                 // A server that answers pings but not this request is useless.
                 self.drop_pending(id);
                 self.drop_link();
@@ -469,7 +499,11 @@ impl Client {
     /// Why a call is given up. If it waits for the client's session, the reason is what prevents
     /// the session from being opened.
     fn failure(&self, id: RequestId, may_be_done: bool) -> Failed {
-        let opening = || self.pending.values().find(|of| of.kind == Purpose::Open);
+        let opening = || {
+            self.pending
+                .values()
+                .find(|of| of.kind == RequestPurpose::Open)
+        };
         let pending = self.pending.get(&id);
         let waits_for_session = pending.is_some_and(|of| of.first_sent.is_none());
         let why = if waits_for_session { opening() } else { None };
@@ -497,7 +531,7 @@ impl Client {
             return;
         };
         self.settled(id, pending.seq());
-        if let Ask::Convert(convert) = &pending.ask {
+        if let ClientRequest::Convert(convert) = &pending.ask {
             self.no_more_converting(convert.fence, id);
         }
     }
@@ -507,24 +541,24 @@ impl Client {
 const fn is_wanted(pending: &PendingRequest) -> bool {
     matches!(
         (pending.kind, &pending.ask),
-        (Purpose::Call(_), Ask::Acquire(_))
+        (RequestPurpose::Call(_), ClientRequest::Acquire(_))
     )
 }
 
 /// Whether a request must be done once only. A second time it would meet another fence or no lock,
 /// or undo a later change.
-const fn must_count(ask: &Ask) -> bool {
+const fn must_count(ask: &ClientRequest) -> bool {
     let may_repeat = matches!(
         ask,
-        Ask::Release { .. } | Ask::Renew { .. } | Ask::Convert(_)
+        ClientRequest::Release { .. } | ClientRequest::Renew { .. } | ClientRequest::Convert(_)
     );
     !may_repeat && !ask.is_query()
 }
 
 /// Why no server would accept the request, if so. This is checked first, because sending it could
 /// cost the connection.
-fn out_of_bounds(want: &Want) -> Option<&'static str> {
-    if let Want::Acquire { acquire, .. } = want {
+fn out_of_bounds(want: &ClientCall) -> Option<&'static str> {
+    if let ClientCall::Acquire { acquire, .. } = want {
         return if acquire.holder.len() > HOLDER_BYTES_MAX {
             Some("the holder's name is longer than 128 bytes")
         } else if acquire.parts.value().map_or(0, Bytes::len) > VALUE_BYTES_MAX {
@@ -535,19 +569,20 @@ fn out_of_bounds(want: &Want) -> Option<&'static str> {
             (acquire.priority > PRIORITY_MAX).then_some("the priority is above 9")
         };
     }
-    let Want::Ask(ask) = want else {
+    let ClientCall::Ask(ask) = want else {
         return None;
     };
     let ask = ask.inner();
-    if let Ask::Write { write, .. } = ask
+    if let ClientRequest::Write { write, .. } = ask
         && write.value.as_ref().map_or(0, Bytes::len) > VALUE_BYTES_MAX
     {
         return Some("the value is longer than 4 KiB");
     }
-    if matches!(ask, Ask::Push { data, .. } if data.len() > ITEM_BYTES_MAX) {
+    if matches!(ask, ClientRequest::Push { data, .. } if data.len() > ITEM_BYTES_MAX) {
         return Some("the item is longer than 16 KiB");
     }
-    if let Ask::Force(Force { cause, .. }) | Ask::Kill(Kill { cause, .. }) = ask {
+    if let ClientRequest::Force(Force { cause, .. }) | ClientRequest::Kill(Kill { cause, .. }) = ask
+    {
         if cause.reason.len() > REASON_BYTES_MAX {
             return Some("the reason is longer than 255 bytes");
         }
@@ -555,7 +590,8 @@ fn out_of_bounds(want: &Want) -> Option<&'static str> {
             return Some("the operator's name is longer than 128 bytes");
         }
     }
-    if let Ask::Read(Query::List(listing)) | Ask::Stale(Query::List(listing)) = ask
+    if let ClientRequest::Read(Query::List(listing)) | ClientRequest::Stale(Query::List(listing)) =
+        ask
         && listing.prefix.len() > KEY_BYTES_MAX
     {
         return Some("the prefix is longer than any lock's name");

@@ -1,14 +1,14 @@
 //! The grants that a client holds, and until when it relies on them.
 
-use super::link::Phase;
-use super::pending::{Purpose, Terms};
-use super::{CallId, Client, Failed, Loss, News, Output, lease_validity};
+use super::link::LinkPhase;
+use super::pending::{RequestOptions, RequestPurpose};
+use super::{CallId, Client, Failed, GrantEvent, Loss, Output, lease_validity};
 use crate::base::ids::{Fence, RequestId, SessionId};
 use crate::base::time::HostTime;
-use crate::node::input::{Ask, Proof, Query, Token};
+use crate::node::input::{ClientRequest, Proof, Query, Token};
 use crate::protocol::answer::Grant;
-use crate::protocol::command::Life;
-use crate::protocol::lock_set::Parts;
+use crate::protocol::command::Lifetime;
+use crate::protocol::lock_set::LockSet;
 use crate::wire::client::ServerMessage;
 use alloc::boxed::Box;
 use alloc::vec;
@@ -20,10 +20,10 @@ mod resumed;
 
 /// A grant of this client.
 #[derive(Debug)]
-pub(super) struct OwnGrant {
+pub(super) struct HeldGrant {
     fence: Fence,
-    parts: Parts,
-    life: Life,
+    parts: LockSet,
+    life: Lifetime,
     session: Option<SessionId>,
     token: Token,
     /// The lock delay of the grant.
@@ -54,17 +54,17 @@ pub(super) struct OwnGrant {
     entries: usize,
     /// Calls that are answered as soon as the client may rely on the grant (rules 13, 33). There is
     /// one, or several that entered a re-entrant grant.
-    handing: Vec<Transferring>,
+    handing: Vec<PendingTransfer>,
 }
 
 #[derive(Debug)]
-struct Transferring {
+struct PendingTransfer {
     call: CallId,
     message: ServerMessage,
     give_up: HostTime,
 }
 
-impl OwnGrant {
+impl HeldGrant {
     /// A grant without a deadline of its own.
     fn of(grant: &Grant, token: Token) -> Self {
         Self {
@@ -91,8 +91,8 @@ impl OwnGrant {
     /// The ttl of a lease.
     pub(super) const fn ttl(&self) -> Duration {
         match self.life {
-            Life::Lease { ttl_ms } => Duration::from_millis(ttl_ms),
-            Life::Static | Life::Fixed { .. } | Life::Session => Duration::MAX,
+            Lifetime::Lease { ttl_ms } => Duration::from_millis(ttl_ms),
+            Lifetime::Static | Lifetime::Fixed { .. } | Lifetime::Session => Duration::MAX,
         }
     }
 
@@ -119,11 +119,13 @@ impl OwnGrant {
 
 impl Client {
     /// Until when the caller may rely on a grant. `None` if it has no end.
-    pub(super) fn until(&self, hold: &OwnGrant) -> Option<HostTime> {
+    pub(super) fn until(&self, hold: &HeldGrant) -> Option<HostTime> {
         let until = match hold.life {
-            Life::Static | Life::Fixed { .. } if hold.until == HostTime::MAX => return None,
-            Life::Lease { .. } | Life::Static | Life::Fixed { .. } => hold.until,
-            Life::Session => {
+            Lifetime::Static | Lifetime::Fixed { .. } if hold.until == HostTime::MAX => {
+                return None;
+            }
+            Lifetime::Lease { .. } | Lifetime::Static | Lifetime::Fixed { .. } => hold.until,
+            Lifetime::Session => {
                 let open = self.session.open.as_ref();
                 let open = open.filter(|open| Some(open.id) == hold.session);
                 open.map_or(HostTime::ZERO, super::session::LiveSession::until)
@@ -133,27 +135,27 @@ impl Client {
     }
 
     /// The current news about a grant.
-    fn news_of(&self, hold: &OwnGrant) -> News {
+    fn news_of(&self, hold: &HeldGrant) -> GrantEvent {
         match (self.until(hold), hold.last) {
-            (Some(until), Some(last)) => News::Revoked { until, last },
-            (until, _) => News::Until(until),
+            (Some(until), Some(last)) => GrantEvent::Revoked { until, last },
+            (until, _) => GrantEvent::Until(until),
         }
     }
 
-    fn tell(&mut self, fence: Fence, news: News) {
+    fn tell(&mut self, fence: Fence, news: GrantEvent) {
         self.out.push(Output::Grant { fence, news });
     }
 
     /// When to warn the caller that the grant may be lost. `None` if the grant has no end, or one
     /// that the caller knows.
-    fn jeopardy_at(&self, hold: &OwnGrant) -> Option<HostTime> {
+    fn jeopardy_at(&self, hold: &HeldGrant) -> Option<HostTime> {
         if hold.last.is_some() && self.until(hold) == hold.last {
             return None;
         }
         let third = match hold.life {
-            Life::Static | Life::Fixed { .. } => return None,
-            Life::Lease { .. } => hold.ttl() / 3,
-            Life::Session => self.session.open.as_ref()?.trusted_for() / 3,
+            Lifetime::Static | Lifetime::Fixed { .. } => return None,
+            Lifetime::Lease { .. } => hold.ttl() / 3,
+            Lifetime::Session => self.session.open.as_ref()?.trusted_for() / 3,
         };
         let until = self.until(hold)?.since(HostTime::ZERO);
         Some(HostTime::ZERO.plus(until.saturating_sub(third)))
@@ -169,21 +171,21 @@ impl Client {
     ) {
         let now = self.now;
         let (until, renew_at) = match grant.life {
-            Life::Lease { ttl_ms } => {
+            Lifetime::Lease { ttl_ms } => {
                 let ttl = Duration::from_millis(ttl_ms);
                 (lease_validity::until(sent, ttl), sent.plus(ttl / 3))
             }
-            Life::Static | Life::Fixed { .. } => {
+            Lifetime::Static | Lifetime::Fixed { .. } => {
                 let end = |ms| lease_validity::until(sent, Duration::from_millis(ms));
                 let until = grant.remaining_ms.map_or(HostTime::MAX, end);
                 (until, HostTime::MAX)
             }
-            Life::Session => (HostTime::MAX, HostTime::MAX),
+            Lifetime::Session => (HostTime::MAX, HostTime::MAX),
         };
         // The grant was made at some unknown time after the first send.
         let is_much = |ms| now.since(sent) > Duration::from_millis(ms) / 8;
         let give_up = now.plus(self.settings.patience);
-        let handing = Transferring {
+        let handing = PendingTransfer {
             call,
             message,
             give_up,
@@ -204,14 +206,14 @@ impl Client {
             hold.handing.push(handing);
             return self.hand_out(grant.fence);
         }
-        let hold = OwnGrant {
+        let hold = HeldGrant {
             until,
             last,
             renew_at: if renew { renew_at } else { HostTime::MAX },
             renews: renew,
-            is_unsure: grant.life == Life::Static && grant.remaining_ms.is_some_and(is_much),
+            is_unsure: grant.life == Lifetime::Static && grant.remaining_ms.is_some_and(is_much),
             handing: vec![handing],
-            ..OwnGrant::of(grant, token)
+            ..HeldGrant::of(grant, token)
         };
         self.holds.insert(grant.fence, hold);
         self.hand_out(grant.fence);
@@ -226,7 +228,7 @@ impl Client {
 
     /// The proof for a conversion. A grant that this client does not hold is refused here, because
     /// the cluster's answer would mean that the grant is over.
-    pub(super) fn proof_to_convert(&self, fence: Fence, parts: &Parts) -> Result<Proof, Failed> {
+    pub(super) fn proof_to_convert(&self, fence: Fence, parts: &LockSet) -> Result<Proof, Failed> {
         let hold = self.holds.get(&fence).filter(|hold| !hold.is_unheard());
         let hold = hold.ok_or(Failed::NotMine(fence))?;
         let first = &hold.parts.first().key;
@@ -258,9 +260,13 @@ impl Client {
         let fence = grant.fence;
         (hold.fence, hold.last) = (fence, self.last_of(fence));
         let news = self.news_of(&hold);
-        let news = if hold.jeopardy { News::Jeopardy } else { news };
+        let news = if hold.jeopardy {
+            GrantEvent::Jeopardy
+        } else {
+            news
+        };
         self.put_back(hold);
-        self.tell(old, News::Lost(Loss::Converted));
+        self.tell(old, GrantEvent::Lost(Loss::Converted));
         // The caller relies on the grant already, as far as it may.
         self.answer(call, Ok(message));
         self.tell(fence, news);
@@ -277,9 +283,9 @@ impl Client {
         };
         let (until, news) = (self.until(hold), self.news_of(hold));
         let enough = match hold.life {
-            Life::Static | Life::Fixed { .. } => hold.until > now && !hold.is_unsure,
-            Life::Lease { .. } if hold.last.is_none() => hold.until > now.plus(hold.ttl() / 3),
-            Life::Lease { .. } | Life::Session => until > Some(now),
+            Lifetime::Static | Lifetime::Fixed { .. } => hold.until > now && !hold.is_unsure,
+            Lifetime::Lease { .. } if hold.last.is_none() => hold.until > now.plus(hold.ttl() / 3),
+            Lifetime::Lease { .. } | Lifetime::Session => until > Some(now),
         };
         let jeopardy_at = self.jeopardy_at(hold).unwrap_or(HostTime::MAX);
         let Some(hold) = self.holds.get_mut(&fence) else {
@@ -288,12 +294,12 @@ impl Client {
         if !enough && hold.last.is_some_and(|last| last <= now) {
             return self.give_up_hold(fence, Loss::Revoked);
         }
-        if !enough && hold.life == Life::Static && !hold.is_unsure {
+        if !enough && hold.life == Lifetime::Static && !hold.is_unsure {
             return self.give_up_hold(fence, Loss::Time);
         }
         if !enough {
             hold.renew_at = now;
-            if hold.life == Life::Session {
+            if hold.life == Lifetime::Session {
                 self.session.keep_at(now);
             }
             return self.wake_by(now);
@@ -375,7 +381,7 @@ impl Client {
         (hold.until, hold.last) = (end(ttl_ms), revoked_ms.map(end));
         // If an operator revoked the lease, the answer has the remaining time instead of the ttl.
         if revoked_ms != Some(ttl_ms) {
-            hold.life = Life::Lease { ttl_ms };
+            hold.life = Lifetime::Lease { ttl_ms };
         }
         if hold.renews {
             hold.renew_at = sent.plus(hold.ttl() / 3).max(self.now);
@@ -396,7 +402,7 @@ impl Client {
 
     /// Extends all grants of the session after a keep-alive.
     pub(super) fn session_extended(&mut self) {
-        for fence in self.fences(|hold| hold.life == Life::Session) {
+        for fence in self.fences(|hold| hold.life == Lifetime::Session) {
             let last = self.last_of(fence);
             if let Some(hold) = self.holds.get_mut(&fence) {
                 hold.last = last;
@@ -405,7 +411,7 @@ impl Client {
         }
     }
 
-    fn fences(&self, which: impl Fn(&OwnGrant) -> bool) -> Vec<Fence> {
+    fn fences(&self, which: impl Fn(&HeldGrant) -> bool) -> Vec<Fence> {
         let found = self.holds.iter().filter(|(_, hold)| which(hold));
         found.map(|(fence, _)| *fence).collect()
     }
@@ -421,7 +427,7 @@ impl Client {
     pub(super) fn lose(&mut self, fence: Fence, loss: Loss) -> Option<Proof> {
         let mut hold = self.holds.remove(&fence)?;
         if !hold.is_unheard() {
-            self.tell(fence, News::Lost(loss));
+            self.tell(fence, GrantEvent::Lost(loss));
         }
         for handing in core::mem::take(&mut hold.handing) {
             let failed = match loss {
@@ -457,13 +463,13 @@ impl Client {
 
     /// Stops relying on a grant that is to be transferred, at the send instead of the answer (rule
     /// 14).
-    pub(super) fn put_aside(&mut self, fence: Fence) -> Option<OwnGrant> {
+    pub(super) fn put_aside(&mut self, fence: Fence) -> Option<HeldGrant> {
         self.holds.get(&fence).filter(|hold| !hold.is_unheard())?;
         self.holds.remove(&fence)
     }
 
     /// Holds a grant again. Another claim may have entered it meanwhile and been answered first.
-    fn put_back(&mut self, mut hold: OwnGrant) {
+    fn put_back(&mut self, mut hold: HeldGrant) {
         if let Some(entered) = self.holds.remove(&hold.fence) {
             hold.entries += entered.entries;
             hold.delay = hold.delay.max(entered.delay);
@@ -473,7 +479,7 @@ impl Client {
     }
 
     /// Relies on a grant again, because its transfer was refused.
-    pub(super) fn take_back(&mut self, hold: OwnGrant) {
+    pub(super) fn take_back(&mut self, hold: HeldGrant) {
         let fence = hold.fence;
         self.put_back(hold);
         self.hand_out(fence);
@@ -481,7 +487,7 @@ impl Client {
     }
 
     /// Releases a grant whose transfer has an unknown outcome.
-    pub(super) fn give_up_aside(&mut self, aside: Option<Box<OwnGrant>>) {
+    pub(super) fn give_up_aside(&mut self, aside: Option<Box<HeldGrant>>) {
         if let Some(hold) = aside {
             self.release_at(self.now, hold.proof(), &hold.parts);
         }
@@ -489,7 +495,7 @@ impl Client {
 
     /// Releases what a call was granted, because the caller gave the call up.
     pub(super) fn release_handed(&mut self, call: CallId) {
-        let of_call = |hold: &OwnGrant| hold.handing.iter().any(|handing| handing.call == call);
+        let of_call = |hold: &HeldGrant| hold.handing.iter().any(|handing| handing.call == call);
         for fence in self.fences(of_call) {
             let Some(hold) = self.holds.get_mut(&fence) else {
                 continue;
@@ -507,12 +513,12 @@ impl Client {
 
     /// Releases a grant. No caller waits for the answer.
     pub(super) fn release_quietly(&mut self, proof: Proof, counts: bool) {
-        let ask = Ask::Release { proof, all: false };
-        let terms = Terms {
+        let ask = ClientRequest::Release { proof, all: false };
+        let terms = RequestOptions {
             counts,
-            ..Terms::default()
+            ..RequestOptions::default()
         };
-        self.attempt_with(Purpose::Quiet, ask, terms);
+        self.attempt_with(RequestPurpose::Quiet, ask, terms);
     }
 
     pub(super) fn holds_due(&mut self) {
@@ -550,7 +556,7 @@ impl Client {
         if self.now < at {
             return self.wake_by(at);
         }
-        self.tell(fence, News::Jeopardy);
+        self.tell(fence, GrantEvent::Jeopardy);
         if let Some(hold) = self.holds.get_mut(&fence) {
             hold.jeopardy = true;
         }
@@ -560,8 +566,10 @@ impl Client {
         let Some(hold) = self.holds.get(&fence) else {
             return;
         };
-        let lease = matches!(hold.life, Life::Lease { .. });
-        if !(lease || hold.is_unsure) || hold.renewing.is_some() || self.link.phase != Phase::Ready
+        let lease = matches!(hold.life, Lifetime::Lease { .. });
+        if !(lease || hold.is_unsure)
+            || hold.renewing.is_some()
+            || self.link.phase != LinkPhase::Ready
         {
             return;
         }
@@ -571,10 +579,10 @@ impl Client {
         }
         let (proof, ttl_ms) = (hold.proof(), None);
         let ask = if hold.is_unsure {
-            Ask::Read(Query::Verify(proof.into()))
+            ClientRequest::Read(Query::Verify(proof.into()))
         } else {
-            Ask::Renew { proof, ttl_ms }
+            ClientRequest::Renew { proof, ttl_ms }
         };
-        self.attempt(Purpose::Renewal(fence), ask);
+        self.attempt(RequestPurpose::Renewal(fence), ask);
     }
 }

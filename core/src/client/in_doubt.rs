@@ -2,20 +2,20 @@
 
 use crate::base::ids::RequestId;
 use crate::protocol::key::Key;
-use crate::protocol::lock_set::Parts;
+use crate::protocol::lock_set::LockSet;
 use alloc::collections::BTreeMap;
 
 /// Requests without a caller whose outcome is unknown: claims that were given up, or releases of
 /// lost grants.
 #[derive(Debug, Default)]
-pub(super) struct Unsettled {
-    requests: BTreeMap<RequestId, Parts>,
+pub(super) struct InDoubtRequests {
+    requests: BTreeMap<RequestId, LockSet>,
     /// The number of such requests for each lock.
     locks: BTreeMap<Key, usize>,
 }
 
-impl Unsettled {
-    pub(super) fn add(&mut self, id: RequestId, parts: &Parts) {
+impl InDoubtRequests {
+    pub(super) fn add(&mut self, id: RequestId, parts: &LockSet) {
         if self.requests.insert(id, parts.clone()).is_none() {
             for part in parts.iter() {
                 *self.locks.entry(part.key.clone()).or_default() += 1;
@@ -40,7 +40,7 @@ impl Unsettled {
     }
 
     /// Whether any of the requests concerns one of these locks.
-    pub(super) fn meets(&self, parts: &Parts) -> bool {
+    pub(super) fn meets(&self, parts: &LockSet) -> bool {
         let mut parts = parts.iter();
         !self.locks.is_empty() && parts.any(|part| self.locks.contains_key(&part.key))
     }

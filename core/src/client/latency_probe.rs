@@ -3,7 +3,7 @@
 use super::Settings;
 use crate::base::ids::{ClusterId, RequestId, TicketId};
 use crate::base::time::HostTime;
-use crate::node::input::{Ask, Query};
+use crate::node::input::{ClientRequest, Query};
 use crate::protocol::command;
 use crate::wire::client::{ClientConnection, ServerMessage};
 use bytes::BytesMut;
@@ -18,7 +18,7 @@ const ID: RequestId = RequestId::new(1);
 /// The measurement of one server. Only a server that could serve the client gets a result: it
 /// belongs to the client's cluster, takes clients, accepts this one, and reaches a majority.
 #[derive(Debug)]
-pub struct Probe {
+pub struct LatencyProbe {
     caller: ClientConnection,
     cluster: Option<ClusterId>,
     pings: u32,
@@ -27,7 +27,7 @@ pub struct Probe {
     shortest: Duration,
 }
 
-impl Probe {
+impl LatencyProbe {
     pub(super) fn new(settings: &Settings, cluster: Option<ClusterId>) -> Self {
         Self {
             caller: settings.caller(),
@@ -65,8 +65,9 @@ impl Probe {
         {
             // The cheapest read that needs a majority: no claim has this ticket.
             let ticket = TicketId::default();
-            let ask = Ask::Read(Query::Position { ticket });
-            self.caller.ask(ID, &command::Client::None, &ask, output);
+            let ask = ClientRequest::Read(Query::Position { ticket });
+            self.caller
+                .ask(ID, &command::RetryIdentity::None, &ask, output);
         } else if matches!(message, ServerMessage::Position(..) | ServerMessage::Pong) {
             if self.pings > 0 {
                 self.shortest = self.shortest.min(now.since(self.sent));

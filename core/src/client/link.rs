@@ -1,6 +1,6 @@
 //! The client's connection. There is one at a time.
 
-use super::pending::{PendingRequest, Purpose};
+use super::pending::{PendingRequest, RequestPurpose};
 use super::{Client, LinkId, Output};
 use crate::base::ids::RequestId;
 use crate::base::time::HostTime;
@@ -24,7 +24,7 @@ const LASTING: Duration = Duration::from_secs(5);
 
 /// The state of the connection.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Phase {
+pub(super) enum LinkPhase {
     /// There is none. The next one is made at this time.
     Down(HostTime),
     /// A connection was requested at this time.
@@ -41,7 +41,7 @@ pub(super) enum Phase {
 pub(super) struct Link {
     number: u64,
     server: usize,
-    pub(super) phase: Phase,
+    pub(super) phase: LinkPhase,
     heard_at: HostTime,
     /// When the last ping was sent.
     asked_at: HostTime,
@@ -65,7 +65,7 @@ impl Link {
         Self {
             number: 0,
             server,
-            phase: Phase::Down(now),
+            phase: LinkPhase::Down(now),
             heard_at: now,
             asked_at: now,
             asked: None,
@@ -89,7 +89,7 @@ impl Link {
 
     /// Whether this is the current connection.
     pub(super) fn is(&self, link: LinkId) -> bool {
-        self.id() == link && !matches!(self.phase, Phase::Down(_))
+        self.id() == link && !matches!(self.phase, LinkPhase::Down(_))
     }
 
     /// When the answered ping was sent. `None` if an earlier one has no answer.
@@ -111,22 +111,22 @@ impl Link {
 
 impl Client {
     pub(super) fn connected(&mut self, link: LinkId) {
-        if self.link.is(link) && matches!(self.link.phase, Phase::Connecting(_)) {
-            self.link.phase = Phase::Greeting(self.now);
+        if self.link.is(link) && matches!(self.link.phase, LinkPhase::Connecting(_)) {
+            self.link.phase = LinkPhase::Greeting(self.now);
             self.link.heard(self.now);
         }
     }
 
     /// Handles the server's hello.
     pub(super) fn greeted(&mut self) {
-        if matches!(self.link.phase, Phase::Greeting(_)) {
+        if matches!(self.link.phase, LinkPhase::Greeting(_)) {
             self.join();
         }
     }
 
     /// Starts to send requests, after the session is proved or if there is none.
     pub(super) fn joined(&mut self) {
-        self.link.phase = Phase::Ready;
+        self.link.phase = LinkPhase::Ready;
         self.link.failures = 0;
         self.link.ready_at = self.link.ready_at.or(Some(self.now));
         self.send_all();
@@ -135,7 +135,7 @@ impl Client {
 
     /// Closes the connection, and goes on to the next server.
     pub(super) fn drop_link(&mut self) {
-        if let Phase::Down(_) = self.link.phase {
+        if let LinkPhase::Down(_) = self.link.phase {
             return;
         }
         let link = self.link.id();
@@ -147,7 +147,7 @@ impl Client {
     pub(super) fn move_link(&mut self, server: usize) {
         self.drop_link();
         (self.link.server, self.link.useless) = (server, 0);
-        self.link.phase = Phase::Down(self.now);
+        self.link.phase = LinkPhase::Down(self.now);
         self.wake_by(self.now);
     }
 
@@ -172,7 +172,7 @@ impl Client {
             true => Duration::ZERO,
             false => self.backoff(rounds),
         };
-        self.link.phase = Phase::Down(self.now.plus(delay));
+        self.link.phase = LinkPhase::Down(self.now.plus(delay));
         self.caller = self.settings.caller();
         self.incoming.clear();
         self.outgoing.clear();
@@ -185,7 +185,10 @@ impl Client {
     /// From the next connection on the client has the rights of this API key's user.
     pub fn use_api_key(&mut self, api_key: ApiKey) {
         self.settings.api_key = api_key;
-        if matches!(self.link.phase, Phase::Down(_) | Phase::Connecting(_)) {
+        if matches!(
+            self.link.phase,
+            LinkPhase::Down(_) | LinkPhase::Connecting(_)
+        ) {
             self.caller = self.settings.caller();
         }
     }
@@ -228,10 +231,10 @@ impl Client {
     pub(super) fn link_due(&mut self) {
         let now = self.now;
         match self.link.phase {
-            Phase::Down(at) if at > now => self.wake_by(at),
-            Phase::Down(_) => {
+            LinkPhase::Down(at) if at > now => self.wake_by(at),
+            LinkPhase::Down(_) => {
                 self.link.number += 1;
-                self.link.phase = Phase::Connecting(now);
+                self.link.phase = LinkPhase::Connecting(now);
                 self.link.heard(now);
                 self.out.push(Output::Connect {
                     link: self.link.id(),
@@ -239,14 +242,14 @@ impl Client {
                 });
                 self.wake_by(now.plus(CONNECT_PATIENCE));
             }
-            Phase::Connecting(since) | Phase::Greeting(since) => {
+            LinkPhase::Connecting(since) | LinkPhase::Greeting(since) => {
                 let patience = since.plus(CONNECT_PATIENCE);
                 match now >= patience {
                     true => self.drop_link(),
                     false => self.wake_by(patience),
                 }
             }
-            Phase::Joining | Phase::Ready => {
+            LinkPhase::Joining | LinkPhase::Ready => {
                 match self.link.rejoin_at {
                     Some(at) if now >= at => {
                         self.link.rejoin_at = None;
@@ -292,8 +295,10 @@ impl Client {
     /// Drops requests that the client makes again with new ids on the next connection.
     fn forget_attempts(&mut self) {
         self.pending.retain(|_, pending| match pending.kind {
-            Purpose::Call(_) | Purpose::Quiet | Purpose::Open => true,
-            Purpose::Resume | Purpose::KeepAlive | Purpose::Renewal(_) => false,
+            RequestPurpose::Call(_) | RequestPurpose::Quiet | RequestPurpose::Open => true,
+            RequestPurpose::Resume | RequestPurpose::KeepAlive | RequestPurpose::Renewal(_) => {
+                false
+            }
         });
         self.pending
             .values_mut()

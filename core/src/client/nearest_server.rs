@@ -1,13 +1,13 @@
 //! Moves the client to a server that answers clearly faster than its own.
 //!
-//! The caller measures all servers from time to time ([`Probe`]). A client whose caller does not
+//! The caller measures all servers from time to time ([`LatencyProbe`]). A client whose caller does not
 //! measure stays with its server until that fails.
 //!
 //! A move closes one connection and makes another. So it waits for a moment in which no request is
 //! open, and in which the session and every grant would outlast a move that fails.
 
-use super::link::Phase;
-use super::{CONNECT_PATIENCE, Client, Probe};
+use super::link::LinkPhase;
+use super::{CONNECT_PATIENCE, Client, LatencyProbe};
 use crate::base::ids::ClusterId;
 use crate::base::time::HostTime;
 use alloc::vec::Vec;
@@ -33,7 +33,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 /// What the client knows about the distance of its servers.
 #[derive(Debug, Default)]
-pub(super) struct Nearest {
+pub(super) struct NearestServer {
     /// The cluster of the client's server.
     cluster: Option<ClusterId>,
     /// For each server, in how many measurements in a row it was nearer than the client's own.
@@ -50,7 +50,7 @@ pub(super) struct Nearest {
     return_at: Option<HostTime>,
 }
 
-impl Nearest {
+impl NearestServer {
     pub(super) const fn belongs_to(&mut self, cluster: ClusterId) {
         self.cluster = Some(cluster);
     }
@@ -102,8 +102,8 @@ impl Client {
     }
 
     /// Begins the measurement of one server, for [`super::Input::Measured`].
-    pub fn probe(&self) -> Probe {
-        Probe::new(&self.settings, self.nearest.cluster)
+    pub fn probe(&self) -> LatencyProbe {
+        LatencyProbe::new(&self.settings, self.nearest.cluster)
     }
 
     pub(super) fn measured(&mut self, round_trips: &[Option<Duration>]) {
@@ -117,7 +117,7 @@ impl Client {
 
     /// Begins a move if this is the moment for it, and gives up one that takes too long.
     pub(super) fn move_due(&mut self) {
-        if self.link.phase != Phase::Ready {
+        if self.link.phase != LinkPhase::Ready {
             return match self.nearest.return_at {
                 Some(at) if self.now >= at => self.drop_link(),
                 Some(at) => self.wake_by(at),

@@ -1,20 +1,19 @@
 //! A request without an answer, and what may have become of it.
 
-use super::{CallId, Failed, OwnGrant};
+use super::{CallId, Failed, HeldGrant};
 use crate::base::ids::{Fence, RequestId, RequestSeq, SessionId, Slot, TicketId};
 use crate::base::limits::KEY_RETRY_MAX;
 use crate::base::time::HostTime;
-use crate::node::input::Ask;
+use crate::node::input::ClientRequest;
 use crate::protocol::command;
-use crate::protocol::lock_set::Parts;
+use crate::protocol::lock_set::LockSet;
 use crate::wire::client::Rejection;
 use crate::wire::codes::{self, Outcome};
 use alloc::boxed::Box;
 use core::time::Duration;
 
-/// The purpose of a request.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Purpose {
+pub(super) enum RequestPurpose {
     /// A caller waits for it.
     Call(CallId),
     /// No caller waits for it.
@@ -32,10 +31,10 @@ pub(super) enum Purpose {
 /// A request without an answer.
 #[derive(Debug)]
 pub(super) struct PendingRequest {
-    pub(super) kind: Purpose,
-    pub(super) ask: Ask,
+    pub(super) kind: RequestPurpose,
+    pub(super) ask: ClientRequest,
     /// How servers recognize a retry. It is chosen at the first send.
-    pub(super) client: Option<command::Client>,
+    pub(super) client: Option<command::RetryIdentity>,
     /// When its id was first sent. Deadlines in its answer count from then (rule 14).
     pub(super) first_sent: Option<HostTime>,
     /// When it was sent on the current connection.
@@ -56,12 +55,12 @@ pub(super) struct PendingRequest {
     /// Whether it waited for the end of another request before its first send. It must then follow
     /// that request's consequences.
     pub(super) stands_back: bool,
-    pub(super) terms: Terms,
+    pub(super) terms: RequestOptions,
 }
 
 /// Properties of a request, besides its content.
 #[derive(Debug, Default)]
-pub(super) struct Terms {
+pub(super) struct RequestOptions {
     /// How long a claim may wait in its queue, in addition to the patience for an answer.
     pub(super) wait: Duration,
     /// Whether the client renews the grant.
@@ -75,11 +74,11 @@ pub(super) struct Terms {
     /// The waiting claim that this request cancels.
     pub(super) cancels: Option<RequestId>,
     /// The grant that is being transferred.
-    pub(super) aside: Option<Box<OwnGrant>>,
+    pub(super) aside: Option<Box<HeldGrant>>,
 }
 
 impl PendingRequest {
-    pub(super) fn new(kind: Purpose, ask: Ask, give_up: HostTime) -> Self {
+    pub(super) fn new(kind: RequestPurpose, ask: ClientRequest, give_up: HostTime) -> Self {
         Self {
             kind,
             ask,
@@ -95,23 +94,26 @@ impl PendingRequest {
             ticket: None,
             is_queued: false,
             stands_back: false,
-            terms: Terms::default(),
+            terms: RequestOptions::default(),
         }
     }
 
     pub(super) const fn is_claim(&self) -> bool {
-        matches!(self.ask, Ask::Acquire(_) | Ask::Convert(_))
+        matches!(
+            self.ask,
+            ClientRequest::Acquire(_) | ClientRequest::Convert(_)
+        )
     }
 
     /// Whether it releases something. The client repeats it until a server answers, even without a
     /// caller.
     pub(super) const fn gives_back(&self) -> bool {
-        self.ask.gives_back().is_some() || matches!(self.ask, Ask::CloseSession { .. })
+        self.ask.gives_back().is_some() || matches!(self.ask, ClientRequest::CloseSession { .. })
     }
 
     /// Whether it ends a whole grant or session, which cannot happen twice.
     const fn ends_grant_once(&self) -> bool {
-        self.gives_back() && !matches!(self.ask, Ask::Release { all: false, .. })
+        self.gives_back() && !matches!(self.ask, ClientRequest::Release { all: false, .. })
     }
 
     /// Whether it ends this grant with all its entries.
@@ -123,7 +125,7 @@ impl PendingRequest {
     /// Whether another attempt could be executed a second time, because the log may have forgotten
     /// the request's key. A second claim does no harm, since its answer shows the grant.
     pub(super) fn has_outlived_its_key(&self, now: HostTime) -> bool {
-        let has_key = matches!(self.client, Some(command::Client::Key(_)));
+        let has_key = matches!(self.client, Some(command::RetryIdentity::Key(_)));
         let is_old = |sent| now.since(sent) >= KEY_RETRY_MAX;
         let may_repeat = !self.terms.counts || self.is_claim() || self.ends_grant_once();
         has_key && !may_repeat && self.is_doubtful && self.first_sent.is_some_and(is_old)
@@ -171,16 +173,16 @@ impl PendingRequest {
     /// When the server has had the longest time for its answer. `None` if the request waits there
     /// and may take longer.
     pub(super) fn late_at(&self, share: Duration) -> Option<HostTime> {
-        let waits = self.is_queued || matches!(self.ask, Ask::Watch(_));
+        let waits = self.is_queued || matches!(self.ask, ClientRequest::Watch(_));
         let sent = self.sent.filter(|_| !waits)?;
         Some(sent.plus(share))
     }
 
     /// The locks that it claims.
-    pub(super) const fn claimed(&self) -> Option<&Parts> {
-        if let Ask::Acquire(acquire) = &self.ask {
+    pub(super) const fn claimed(&self) -> Option<&LockSet> {
+        if let ClientRequest::Acquire(acquire) = &self.ask {
             Some(&acquire.parts)
-        } else if let Ask::Convert(convert) = &self.ask {
+        } else if let ClientRequest::Convert(convert) = &self.ask {
             Some(&convert.parts)
         } else {
             None
@@ -189,7 +191,7 @@ impl PendingRequest {
 
     /// The grant that this request may have replaced by another one.
     pub(super) const fn doubted(&self) -> Option<Fence> {
-        if let Ask::Convert(convert) = &self.ask
+        if let ClientRequest::Convert(convert) = &self.ask
             && self.may_be_done()
         {
             return Some(convert.fence);
@@ -200,14 +202,14 @@ impl PendingRequest {
     /// Its number in its session, if it has one.
     pub(super) const fn seq(&self) -> Option<RequestSeq> {
         match self.client {
-            Some(command::Client::Session { seq, .. }) => Some(seq),
-            Some(command::Client::None | command::Client::Key(_)) | None => None,
+            Some(command::RetryIdentity::Session { seq, .. }) => Some(seq),
+            Some(command::RetryIdentity::None | command::RetryIdentity::Key(_)) | None => None,
         }
     }
 
     /// The session that must answer it, if any.
     pub(super) const fn session(&self) -> Option<SessionId> {
-        if let Some(command::Client::Session { id, .. }) = self.client {
+        if let Some(command::RetryIdentity::Session { id, .. }) = self.client {
             return Some(id);
         }
         self.ask.session()

@@ -1,24 +1,24 @@
 //! Decides how servers recognize a retry: by its number in the session (rule 38), or by the
 //! request's id.
 
-use super::pending::{PendingRequest, Purpose};
+use super::pending::{PendingRequest, RequestPurpose};
 use super::{Client, Failed};
 use crate::base::ids::{RequestId, RequestSeq, SessionId};
 use crate::base::limits::SESSION_WINDOW;
-use crate::node::input::Ask;
+use crate::node::input::ClientRequest;
 use crate::protocol::command;
 use alloc::vec::Vec;
 
 impl Client {
     /// How servers recognize a retry of this request. Only claims and requests that must not be
     /// done twice need it. `None` if the request has to wait for a number in its session (rule 38).
-    pub(super) fn identity(&mut self, id: RequestId) -> Option<command::Client> {
+    pub(super) fn identity(&mut self, id: RequestId) -> Option<command::RetryIdentity> {
         let pending = self.pending.get(&id)?;
         let oldest = self.unanswered.first().copied();
         match pending.client {
-            Some(command::Client::Session { id, seq, .. }) => {
+            Some(command::RetryIdentity::Session { id, seq, .. }) => {
                 let done_through = oldest.unwrap_or(seq).before();
-                return Some(command::Client::Session {
+                return Some(command::RetryIdentity::Session {
                     id,
                     seq,
                     done_through,
@@ -28,13 +28,13 @@ impl Client {
             None => {}
         }
         if !pending.is_claim() && !pending.terms.counts {
-            let key = (pending.kind == Purpose::Open).then_some(id);
-            return Some(key.map_or(command::Client::None, command::Client::Key));
+            let key = (pending.kind == RequestPurpose::Open).then_some(id);
+            return Some(key.map_or(command::RetryIdentity::None, command::RetryIdentity::Key));
         }
         let session = self.session.id();
         let Some(session) = session.filter(|session| may_be_numbered(&pending.ask, *session))
         else {
-            return Some(command::Client::Key(id));
+            return Some(command::RetryIdentity::Key(id));
         };
         if self.is_coming_back() || self.session.is_closing() {
             return None;
@@ -44,12 +44,13 @@ impl Client {
         // The last number of a full window is reserved for the request that can free the window.
         let room = SESSION_WINDOW - u64::from(!self.ends_oldest(&pending.ask));
         if seq.get() > done_through.get() + room {
-            let needs_number = pending.is_claim() || matches!(pending.ask, Ask::Cancel { .. });
-            return (!needs_number).then_some(command::Client::Key(id));
+            let needs_number =
+                pending.is_claim() || matches!(pending.ask, ClientRequest::Cancel { .. });
+            return (!needs_number).then_some(command::RetryIdentity::Key(id));
         }
         self.next_seq = seq.next();
         self.unanswered.insert(seq);
-        Some(command::Client::Session {
+        Some(command::RetryIdentity::Session {
             id: session,
             seq,
             done_through,
@@ -57,8 +58,8 @@ impl Client {
     }
 
     /// Whether this request ends the wait of the session's oldest request without an answer.
-    fn ends_oldest(&self, ask: &Ask) -> bool {
-        let Ask::Cancel { ticket } = ask else {
+    fn ends_oldest(&self, ask: &ClientRequest) -> bool {
+        let ClientRequest::Cancel { ticket } = ask else {
             return false;
         };
         let oldest = self.unanswered.first().copied();
@@ -108,6 +109,6 @@ impl Client {
 
 /// Whether a request may have a number in this session. A request that proves a grant outside the
 /// session may not, and so it does not end with the session.
-fn may_be_numbered(ask: &Ask, session: SessionId) -> bool {
+fn may_be_numbered(ask: &ClientRequest, session: SessionId) -> bool {
     ask.proved_in().is_none_or(|of| of == Some(session))
 }

@@ -1,13 +1,13 @@
 //! The client's session, which it resumes at each new server.
 
-use super::link::Phase;
-use super::pending::Purpose;
+use super::link::LinkPhase;
+use super::pending::RequestPurpose;
 use super::{Client, Loss, Output, lease_validity};
 use crate::base::ids::{Fence, RequestId, RequestSeq, SessionId};
 use crate::base::time::HostTime;
 use crate::base::token::SessionText;
-use crate::node::input::{Ask, Token};
-use crate::protocol::answer::Taken;
+use crate::node::input::{ClientRequest, Token};
+use crate::protocol::answer::TakenGrant;
 use crate::query::SessionContents;
 use crate::wire::client::Rejection;
 use alloc::vec::Vec;
@@ -169,9 +169,12 @@ impl Client {
 
     /// Opens the session, or proves it to a server that has not seen it.
     pub(super) fn join(&mut self) {
-        self.link.phase = Phase::Joining;
+        self.link.phase = LinkPhase::Joining;
         if let Some(SessionText { session, secret }) = self.session() {
-            return self.attempt(Purpose::Resume, Ask::Resume { session, secret });
+            return self.attempt(
+                RequestPurpose::Resume,
+                ClientRequest::Resume { session, secret },
+            );
         }
         let Some(settings) = &self.settings.session else {
             return self.joined();
@@ -180,18 +183,21 @@ impl Client {
             return self.joined();
         }
         // All attempts have one id, so a retry finds the session that the first one opened.
-        let opening = self.pending.iter().find(|(_, p)| p.kind == Purpose::Open);
+        let opening = self
+            .pending
+            .iter()
+            .find(|(_, p)| p.kind == RequestPurpose::Open);
         if let Some((id, _)) = opening {
             let id = *id;
             return self.send(id);
         }
-        let ask = Ask::OpenSession {
+        let ask = ClientRequest::OpenSession {
             ttl_ms: settings.ttl_ms,
             identifier: settings.identifier.clone(),
             threads: settings.threads,
             grace_ms: settings.grace_ms,
         };
-        self.attempt(Purpose::Open, ask);
+        self.attempt(RequestPurpose::Open, ask);
     }
 
     /// Handles the answer that the session is open. It was first asked for at `sent`.
@@ -233,7 +239,7 @@ impl Client {
 
     /// Handles the answer to a keep-alive that was sent at `sent`. Grants in `taken` are not
     /// extended.
-    pub(super) fn session_kept(&mut self, sent: HostTime, ttl_ms: u64, taken: &[Taken]) {
+    pub(super) fn session_kept(&mut self, sent: HostTime, ttl_ms: u64, taken: &[TakenGrant]) {
         let Some(open) = &mut self.session.open else {
             return;
         };
@@ -246,7 +252,7 @@ impl Client {
             near.heard(sent);
         }
         open.keep_at = sent.plus(ttl / 3).max(self.now);
-        let last = |taken: &Taken| {
+        let last = |taken: &TakenGrant| {
             let left = Duration::from_millis(taken.remaining_ms);
             (taken.fence, lease_validity::until(sent, left))
         };
@@ -311,7 +317,7 @@ impl Client {
         // A caller that resumed or closed the session may want no other one. The next claim opens
         // one.
         self.session.closed = wants_no_other && !self.has_claims();
-        if matches!(self.link.phase, Phase::Joining | Phase::Ready) {
+        if matches!(self.link.phase, LinkPhase::Joining | LinkPhase::Ready) {
             self.join();
         }
     }
@@ -350,7 +356,7 @@ impl Client {
     pub(super) fn reopen(&mut self) {
         if self.session.closed && self.session.open.is_none() {
             self.session.closed = false;
-            if self.link.phase == Phase::Ready {
+            if self.link.phase == LinkPhase::Ready {
                 self.join();
             }
         }
@@ -360,12 +366,15 @@ impl Client {
         let Some(open) = &self.session.open else {
             return;
         };
-        if self.link.phase != Phase::Ready || self.session.keeping.is_some() || open.closing {
+        if self.link.phase != LinkPhase::Ready || self.session.keeping.is_some() || open.closing {
             return;
         }
         let (session, keep_at) = (open.id, open.keep_at);
         if self.now >= keep_at {
-            self.attempt(Purpose::KeepAlive, Ask::KeepAlive { session });
+            self.attempt(
+                RequestPurpose::KeepAlive,
+                ClientRequest::KeepAlive { session },
+            );
         } else {
             self.wake_by(keep_at);
         }

@@ -6,11 +6,11 @@ use crate::base::time::ClusterTime;
 use crate::config::{Change, Config, Member, Policy, Principal};
 use crate::node::input::{Proof, Request, Token};
 use crate::node::output::{Failure, Reply};
-use crate::protocol::answer::{Answer, Grant, Refusal, Taken};
-use crate::protocol::command::{self, Life, Mode};
+use crate::protocol::answer::{Answer, Grant, Refusal, TakenGrant};
+use crate::protocol::command::{self, Lifetime, Mode};
 use crate::protocol::key::Key;
-use crate::protocol::lock_set::Parts;
-use crate::wire::client::{Asked, ServerConnection};
+use crate::protocol::lock_set::LockSet;
+use crate::wire::client::{IncomingRequest, ServerConnection};
 use alloc::boxed::Box;
 use alloc::{format, vec};
 
@@ -68,7 +68,7 @@ struct World {
     client: Client,
     connection: Option<(LinkId, ServerConnection)>,
     /// Requests that the server has received and not answered.
-    asked: Vec<Asked>,
+    asked: Vec<IncomingRequest>,
     /// What the client's user was told.
     heard: Vec<Output>,
     /// The servers that the client connected to.
@@ -197,7 +197,7 @@ impl World {
     }
 
     /// The open requests that `is_it` accepts, in order. They stay open.
-    fn asked_for(&self, is_it: impl Fn(&Ask) -> bool) -> Vec<Asked> {
+    fn asked_for(&self, is_it: impl Fn(&ClientRequest) -> bool) -> Vec<IncomingRequest> {
         let asked = self.asked.iter();
         asked
             .filter(|asked| is_it(&asked.request.ask))
@@ -208,8 +208,10 @@ impl World {
     /// The server answers what the client sends on its own, to resume and to keep its session
     /// alive.
     fn answer_keeping(&mut self) {
-        let is_resume = |asked: &Asked| matches!(asked.request.ask, Ask::Resume { .. });
-        let is_kept = |asked: &Asked| matches!(asked.request.ask, Ask::KeepAlive { .. });
+        let is_resume =
+            |asked: &IncomingRequest| matches!(asked.request.ask, ClientRequest::Resume { .. });
+        let is_kept =
+            |asked: &IncomingRequest| matches!(asked.request.ask, ClientRequest::KeepAlive { .. });
         while let Some(at) = self
             .asked
             .iter()
@@ -225,7 +227,7 @@ impl World {
         }
     }
 
-    fn want(&mut self, want: Want) -> CallId {
+    fn want(&mut self, want: ClientCall) -> CallId {
         self.calls += 1;
         let call = CallId(self.calls);
         self.step(Input::Call { call, want });
@@ -327,10 +329,10 @@ fn path() -> Key {
     Key::from_path("deploy/prod").unwrap()
 }
 
-fn grant(life: Life) -> Grant {
+fn grant(life: Lifetime) -> Grant {
     Grant {
         zone: ZoneId::new(0),
-        parts: Parts::one(path(), Mode::Exclusive),
+        parts: LockSet::one(path(), Mode::Exclusive),
         fence: FENCE,
         life,
         session: None,
@@ -342,13 +344,13 @@ fn grant(life: Life) -> Grant {
     }
 }
 
-const LEASE: Life = Life::Lease { ttl_ms: 12_000 };
+const LEASE: Lifetime = Lifetime::Lease { ttl_ms: 12_000 };
 
-fn granted(life: Life) -> Reply {
+fn granted(life: Lifetime) -> Reply {
     decided(Answer::Granted(grant(life)), Some(TOKEN))
 }
 
-fn granted_in_session(life: Life) -> Reply {
+fn granted_in_session(life: Lifetime) -> Reply {
     let grant = Grant {
         session: Some(SESSION),
         ..grant(life)
@@ -356,23 +358,23 @@ fn granted_in_session(life: Life) -> Reply {
     decided(Answer::Granted(grant), Some(TOKEN))
 }
 
-fn acquire(life: Life, wait_ms: u64) -> Want {
+fn acquire(life: Lifetime, wait_ms: u64) -> ClientCall {
     let acquire = Acquire {
         wait_ms,
-        ..Acquire::of(Parts::one(path(), Mode::Exclusive), life)
+        ..Acquire::of(LockSet::one(path(), Mode::Exclusive), life)
     };
-    Want::Acquire {
+    ClientCall::Acquire {
         acquire,
         renew: true,
     }
 }
 
-fn is_claim(ask: &Ask) -> bool {
-    matches!(ask, Ask::Acquire(_))
+fn is_claim(ask: &ClientRequest) -> bool {
+    matches!(ask, ClientRequest::Acquire(_))
 }
 
-fn is_release(ask: &Ask) -> bool {
-    matches!(ask, Ask::Release { proof, .. } if proof.fence == FENCE)
+fn is_release(ask: &ClientRequest) -> bool {
+    matches!(ask, ClientRequest::Release { proof, .. } if proof.fence == FENCE)
 }
 
 fn failed(world: &World, of: CallId) -> Option<&Failed> {
@@ -390,6 +392,6 @@ fn is_ok(output: &Output, of: CallId) -> bool {
 }
 
 fn lost(loss: Loss) -> Output {
-    let news = News::Lost(loss);
+    let news = GrantEvent::Lost(loss);
     Output::Grant { fence: FENCE, news }
 }

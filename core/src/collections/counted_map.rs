@@ -1,6 +1,6 @@
 //! A map whose loops count towards the work of the node.
 
-use crate::collections::visit_counter::Visits;
+use crate::collections::visit_counter::VisitCounter;
 use alloc::collections::BTreeMap;
 use core::ops::{Deref, DerefMut};
 
@@ -8,7 +8,7 @@ use core::ops::{Deref, DerefMut};
 #[derive(Debug)]
 pub(crate) struct CountedMap<K, V> {
     map: BTreeMap<K, V>,
-    visits: Visits,
+    visits: VisitCounter,
 }
 
 impl<K, V> Default for CountedMap<K, V> {

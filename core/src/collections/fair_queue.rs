@@ -25,7 +25,7 @@ impl Lane {
 
 /// Which item is next.
 #[derive(Clone, Copy, Debug, Default)]
-enum Step {
+enum DequeueStep {
     #[default]
     Renewal,
     Other,
@@ -45,7 +45,7 @@ pub struct FairQueue<T> {
     firsts: BTreeMap<u64, Lane>,
     arrivals: u64,
     len: usize,
-    step: Step,
+    step: DequeueStep,
     /// The lanes that had the last turn.
     last_renewal: Lane,
     last_other: Lane,
@@ -58,7 +58,7 @@ impl<T> Default for FairQueue<T> {
             firsts: BTreeMap::new(),
             arrivals: 0,
             len: 0,
-            step: Step::default(),
+            step: DequeueStep::default(),
             last_renewal: Lane::new(ZoneId::default(), true),
             last_other: Lane::new(ZoneId::default(), false),
         }
@@ -101,7 +101,7 @@ impl<T> FairQueue<T> {
     pub fn skip_to_renewal(&mut self) -> bool {
         let has_one = self.lane_after(self.last_renewal).is_some();
         if has_one {
-            self.step = Step::Renewal;
+            self.step = DequeueStep::Renewal;
         }
         has_one
     }
@@ -116,9 +116,9 @@ impl<T> FairQueue<T> {
     pub fn pop(&mut self) -> Option<T> {
         let (step, lane) = self.next_lane()?;
         match step {
-            Step::Renewal => (self.last_renewal, self.step) = (lane, Step::Other),
-            Step::Other => (self.last_other, self.step) = (lane, Step::Oldest),
-            Step::Oldest => self.step = Step::Renewal,
+            DequeueStep::Renewal => (self.last_renewal, self.step) = (lane, DequeueStep::Other),
+            DequeueStep::Other => (self.last_other, self.step) = (lane, DequeueStep::Oldest),
+            DequeueStep::Oldest => self.step = DequeueStep::Renewal,
         }
         let items = self.lanes.get_mut(&lane)?;
         let (number, item) = items.pop_front()?;
@@ -137,15 +137,15 @@ impl<T> FairQueue<T> {
     }
 
     /// The next step that has an item, and its lane.
-    fn next_lane(&self) -> Option<(Step, Lane)> {
-        let renewal = || Some((Step::Renewal, self.lane_after(self.last_renewal)?));
-        let other = || Some((Step::Other, self.lane_after(self.last_other)?));
+    fn next_lane(&self) -> Option<(DequeueStep, Lane)> {
+        let renewal = || Some((DequeueStep::Renewal, self.lane_after(self.last_renewal)?));
+        let other = || Some((DequeueStep::Other, self.lane_after(self.last_other)?));
         let first = || self.firsts.first_key_value().map(|(_, lane)| *lane);
-        let oldest = || Some((Step::Oldest, self.only_lane().or_else(first)?));
+        let oldest = || Some((DequeueStep::Oldest, self.only_lane().or_else(first)?));
         match self.step {
-            Step::Renewal => renewal().or_else(other),
-            Step::Other => other().or_else(oldest),
-            Step::Oldest => oldest(),
+            DequeueStep::Renewal => renewal().or_else(other),
+            DequeueStep::Other => other().or_else(oldest),
+            DequeueStep::Oldest => oldest(),
         }
     }
 

@@ -16,11 +16,11 @@ const SINGLE_MAX: usize = 512;
 
 /// Hashes names with the seed of this machine.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Hasher {
+pub(crate) struct NameHasher {
     seed: u64,
 }
 
-impl Hasher {
+impl NameHasher {
     pub(crate) const fn new(seed: Seed) -> Self {
         Self { seed: seed.get() }
     }
@@ -33,19 +33,19 @@ impl Hasher {
 
 /// A hash index. It takes four bytes for each record, plus one, plus free space.
 #[derive(Debug)]
-pub(crate) struct Index<T> {
+pub(crate) struct HashIndex<T> {
     /// None until the first record, since most clusters never use some of the indexes. Then one, and
     /// later [`SHARDS`].
     shards: Vec<HashTable<Ref<T>>>,
 }
 
-impl<T> Default for Index<T> {
+impl<T> Default for HashIndex<T> {
     fn default() -> Self {
         Self { shards: Vec::new() }
     }
 }
 
-impl<T> Index<T> {
+impl<T> HashIndex<T> {
     /// The position of the table for a hash.
     fn place_of(&self, hash: u64) -> usize {
         if self.shards.len() > 1 {

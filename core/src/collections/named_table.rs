@@ -1,8 +1,8 @@
 //! Records that are found by their names, and that become due at a time. Indexes and timers belong to
 //! the table, so a record that is added or removed is added or removed in all of them.
 
-use super::hash_index::{Hasher, Index};
-use super::sorted_index::{Position, Sorted};
+use super::hash_index::{HashIndex, NameHasher};
+use super::sorted_index::{IndexPosition, SortedIndex};
 use super::table::{Ref, Table};
 use super::timers::Timers;
 use crate::base::ids::ZoneId;
@@ -24,7 +24,7 @@ pub(crate) trait NamedRecord: Clone {
     /// index.
     const ORDER: Option<NameOrder<Self::Name>> = None;
 
-    fn hash(hasher: Hasher, zone: ZoneId, name: &Self::Name) -> u64;
+    fn hash(hasher: NameHasher, zone: ZoneId, name: &Self::Name) -> u64;
 
     /// The zone and the name. `None` if the record is not found by them any more.
     fn name(&self) -> Option<(ZoneId, &Self::Name)>;
@@ -33,7 +33,7 @@ pub(crate) trait NamedRecord: Clone {
     fn due(&self) -> Self::Due;
 }
 
-fn hash_of<T: NamedRecord>(hasher: Hasher, record: &T) -> Option<u64> {
+fn hash_of<T: NamedRecord>(hasher: NameHasher, record: &T) -> Option<u64> {
     let (zone, name) = record.name()?;
     Some(T::hash(hasher, zone, name))
 }
@@ -48,24 +48,24 @@ fn compare<T: NamedRecord>(a: (ZoneId, &T::Name), b: (ZoneId, &T::Name)) -> Orde
 #[derive(Debug)]
 pub(crate) struct NamedTable<T> {
     table: Table<T>,
-    index: Index<T>,
-    sorted: Sorted<T>,
+    index: HashIndex<T>,
+    sorted: SortedIndex<T>,
     timers: Timers<T>,
-    hasher: Hasher,
+    hasher: NameHasher,
 }
 
 impl<T> Default for NamedTable<T> {
     fn default() -> Self {
-        Self::new(Hasher::default())
+        Self::new(NameHasher::default())
     }
 }
 
 impl<T> NamedTable<T> {
-    pub(crate) fn new(hasher: Hasher) -> Self {
+    pub(crate) fn new(hasher: NameHasher) -> Self {
         Self {
             table: Table::default(),
-            index: Index::default(),
-            sorted: Sorted::default(),
+            index: HashIndex::default(),
+            sorted: SortedIndex::default(),
             timers: Timers::default(),
             hasher,
         }
@@ -81,7 +81,7 @@ impl<T> NamedTable<T> {
         &self.timers
     }
 
-    pub(crate) const fn hasher(&self) -> Hasher {
+    pub(crate) const fn hasher(&self) -> NameHasher {
         self.hasher
     }
 }
@@ -125,7 +125,7 @@ impl<T: NamedRecord> NamedTable<T> {
         all.take_while(move |(_, record)| record.name().is_some_and(|(of, _)| of == zone))
     }
 
-    fn seek(&self, zone: ZoneId, from: Bound<&T::Name>) -> Position {
+    fn seek(&self, zone: ZoneId, from: Bound<&T::Name>) -> IndexPosition {
         self.sorted.seek(|at| {
             self.table.at(at).name().is_some_and(|own| match from {
                 Bound::Included(name) => compare::<T>(own, (zone, name)).is_lt(),
@@ -136,7 +136,7 @@ impl<T: NamedRecord> NamedTable<T> {
     }
 
     /// Where a record belongs in the ordered index. `None` if it is not listed.
-    fn position_of(&self, at: Ref<T>) -> Option<Position> {
+    fn position_of(&self, at: Ref<T>) -> Option<IndexPosition> {
         let (zone, name) = T::ORDER.and_then(|_| self.table.at(at).name())?;
         Some(self.seek(zone, Bound::Included(name)))
     }
@@ -202,16 +202,16 @@ impl<T: NamedRecord> NamedTable<T> {
     pub(crate) fn rebuild_index(&mut self) -> bool {
         let (table, hasher) = (&self.table, self.hasher);
         let name = |record: &T| hash_of(hasher, record);
-        let index = Index::of_table(table, name, |a, b| a.name() == b.name());
+        let index = HashIndex::of_table(table, name, |a, b| a.name() == b.name());
         let is_sound = index.is_some();
         self.index = index.unwrap_or_default();
-        self.sorted = Sorted::of(&self.sort());
+        self.sorted = SortedIndex::of(&self.sort());
         is_sound
     }
 
     /// Whether the ordered index has each listed record, in order.
     fn is_sorted(&self) -> bool {
-        let all = || self.sorted.iter_from(Position::default());
+        let all = || self.sorted.iter_from(IndexPosition::default());
         let names = || all().filter_map(|at| self.table.peek(at)?.name());
         let listed = self.iter().take_while(|_| T::ORDER.is_some());
         let listed = listed.filter_map(|(_, record)| record.name()).count();

@@ -25,7 +25,7 @@ impl<T> RingLinks<T> {
 }
 
 /// Selects a ring: returns the link of a record in it.
-pub(crate) type Ring<T> = fn(&mut T) -> &mut RingLinks<T>;
+pub(crate) type RingSelector<T> = fn(&mut T) -> &mut RingLinks<T>;
 
 /// Adds `new`, which is in no ring, at the end of the ring that begins at `first`. Returns the
 /// first record.
@@ -33,7 +33,7 @@ pub(crate) fn push_back<T: Clone>(
     table: &mut Table<T>,
     first: Option<Ref<T>>,
     new: Ref<T>,
-    ring: Ring<T>,
+    ring: RingSelector<T>,
 ) -> Ref<T> {
     let Some(first) = first else {
         return new;
@@ -52,7 +52,7 @@ pub(crate) fn unlink<T: Clone>(
     table: &mut Table<T>,
     first: Option<Ref<T>>,
     at: Ref<T>,
-    ring: Ring<T>,
+    ring: RingSelector<T>,
 ) -> Option<Ref<T>> {
     let Some(first) = first else {
         panic!("a record is in the ring that it leaves");

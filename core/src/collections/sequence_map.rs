@@ -3,7 +3,7 @@
 //! Most are removed soon and in order, which makes a B-tree move its values again and again. So the
 //! latest numbers are kept in a ring, and only those that stay for long in a B-tree.
 
-use crate::collections::visit_counter::Visits;
+use crate::collections::visit_counter::VisitCounter;
 use alloc::collections::{BTreeMap, VecDeque};
 
 /// The longest ring. It bounds the work of one call.
@@ -22,7 +22,7 @@ pub struct SequenceMap<V> {
     /// The values of lower numbers.
     older: BTreeMap<u64, V>,
     len: usize,
-    visits: Visits,
+    visits: VisitCounter,
 }
 
 impl<V> Default for SequenceMap<V> {
@@ -32,7 +32,7 @@ impl<V> Default for SequenceMap<V> {
             first: 0,
             older: BTreeMap::new(),
             len: 0,
-            visits: Visits::new(),
+            visits: VisitCounter::new(),
         }
     }
 }
@@ -42,7 +42,7 @@ impl<V: Clone> Clone for SequenceMap<V> {
         Self {
             ring: self.ring.clone(),
             older: self.older.clone(),
-            visits: Visits::new(),
+            visits: VisitCounter::new(),
             ..*self
         }
     }

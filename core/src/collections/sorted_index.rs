@@ -10,25 +10,25 @@ const BLOCK: usize = if cfg!(test) { 8 } else { 512 };
 /// References in order. A search takes a function that tells whether a record is before the wanted
 /// position.
 #[derive(Debug)]
-pub(crate) struct Sorted<T> {
+pub(crate) struct SortedIndex<T> {
     /// No block is empty, and two neighbours together are more than half full.
     blocks: Vec<Vec<Ref<T>>>,
 }
 
-/// A position in a [`Sorted`], until that changes.
+/// A position in a [`SortedIndex`], until that changes.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Position {
+pub(crate) struct IndexPosition {
     block: usize,
     offset: usize,
 }
 
-impl<T> Default for Sorted<T> {
+impl<T> Default for SortedIndex<T> {
     fn default() -> Self {
         Self { blocks: Vec::new() }
     }
 }
 
-impl<T> Sorted<T> {
+impl<T> SortedIndex<T> {
     /// The index of references that are in order already.
     pub(crate) fn of(all: &[Ref<T>]) -> Self {
         let blocks = all.chunks(BLOCK).map(<[_]>::to_vec).collect();
@@ -36,25 +36,25 @@ impl<T> Sorted<T> {
     }
 
     /// The position of the first record that is not before the wanted one, or the end.
-    pub(crate) fn seek(&self, is_before: impl Fn(Ref<T>) -> bool) -> Position {
+    pub(crate) fn seek(&self, is_before: impl Fn(Ref<T>) -> bool) -> IndexPosition {
         let Some((_, others)) = self.blocks.split_last() else {
-            return Position::default();
+            return IndexPosition::default();
         };
         let block = others.partition_point(|block| block.last().is_some_and(|at| is_before(*at)));
         let found = self.blocks.get(block);
         let offset = found.map_or(0, |block| block.partition_point(|at| is_before(*at)));
-        Position { block, offset }
+        IndexPosition { block, offset }
     }
 
     /// The references from a position on.
-    pub(crate) fn iter_from(&self, position: Position) -> impl Iterator<Item = Ref<T>> {
+    pub(crate) fn iter_from(&self, position: IndexPosition) -> impl Iterator<Item = Ref<T>> {
         let mut blocks = self.blocks.iter().skip(position.block);
         let first = blocks.next().and_then(|first| first.get(position.offset..));
         let first = first.unwrap_or_default().iter();
         first.chain(blocks.flatten()).copied()
     }
 
-    pub(crate) fn insert(&mut self, Position { block, offset }: Position, at: Ref<T>) {
+    pub(crate) fn insert(&mut self, IndexPosition { block, offset }: IndexPosition, at: Ref<T>) {
         let Some(found) = self.blocks.get_mut(block) else {
             return self.blocks.push(Vec::from([at]));
         };
@@ -69,7 +69,7 @@ impl<T> Sorted<T> {
         self.blocks.insert(block + 1, upper);
     }
 
-    pub(crate) fn remove(&mut self, Position { block, offset }: Position, at: Ref<T>) {
+    pub(crate) fn remove(&mut self, IndexPosition { block, offset }: IndexPosition, at: Ref<T>) {
         let found = self.blocks.get_mut(block);
         let Some(found) = found.filter(|found| found.get(offset) == Some(&at)) else {
             panic!("what is in the table is in its ordered index");

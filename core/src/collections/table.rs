@@ -9,14 +9,14 @@
 //! saved in a side table (rule 37). Pages are never moved, so a growing table never delays the
 //! event loop.
 
-use crate::collections::visit_counter::Visits;
+use crate::collections::visit_counter::VisitCounter;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::fmt;
 use core::marker::PhantomData;
 use core::num::NonZeroU32;
 use core::ops::Range;
-use free_slots::Free;
+use free_slots::FreeSlots;
 
 pub(crate) use free_slots::GROUP;
 
@@ -84,10 +84,10 @@ impl<T> fmt::Debug for Ref<T> {
 pub(crate) struct Table<T> {
     /// Pages of `GROUP` slots each.
     pages: Vec<Vec<Option<T>>>,
-    free: Free,
+    free: FreeSlots,
     len: usize,
     sweep: Option<TableSweep<T>>,
-    visits: Visits,
+    visits: VisitCounter,
 }
 
 #[derive(Debug)]
@@ -104,10 +104,10 @@ impl<T> Default for Table<T> {
     fn default() -> Self {
         Self {
             pages: Vec::new(),
-            free: Free::default(),
+            free: FreeSlots::default(),
             len: 0,
             sweep: None,
-            visits: Visits::new(),
+            visits: VisitCounter::new(),
         }
     }
 }

@@ -24,7 +24,7 @@ pub(crate) struct Timers<T> {
 }
 
 /// The heap of one zone, while it is changed.
-struct Heap<'a, T> {
+struct ZoneHeap<'a, T> {
     records: &'a mut Vec<Ref<T>>,
     indexes: &'a mut Vec<u32>,
 }
@@ -120,8 +120,8 @@ impl<T> Timers<T> {
         }
     }
 
-    fn heap(&mut self, zone: ZoneId) -> Heap<'_, T> {
-        Heap {
+    fn heap(&mut self, zone: ZoneId) -> ZoneHeap<'_, T> {
+        ZoneHeap {
             records: self.heaps.entry(zone).or_default(),
             indexes: &mut self.indexes,
         }
@@ -140,7 +140,7 @@ impl<T> Timers<T> {
     }
 }
 
-impl<T> Heap<'_, T> {
+impl<T> ZoneHeap<'_, T> {
     fn note(&mut self, at: Ref<T>, index: u32) {
         if self.indexes.len() <= at.slot() {
             self.indexes.resize(at.slot() + 1, NOWHERE);

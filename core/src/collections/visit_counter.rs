@@ -7,9 +7,9 @@ use core::sync::atomic::{AtomicU64, Ordering::Relaxed};
 ///
 /// Only one thread counts, with a plain load and store. Unlike a `Cell`, this keeps its owner `Sync`.
 #[derive(Debug, Default)]
-pub(crate) struct Visits(AtomicU64);
+pub(crate) struct VisitCounter(AtomicU64);
 
-impl Visits {
+impl VisitCounter {
     pub(crate) const fn new() -> Self {
         Self(AtomicU64::new(0))
     }

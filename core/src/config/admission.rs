@@ -1,7 +1,7 @@
 //! Who becomes a member: only a server with a valid invitation, and with approval if that is
 //! required. A member receives the token key.
 
-use super::{Change, ChangeConflict, Role, Shared};
+use super::{Change, ChangeConflict, Role, SharedConfig};
 use crate::base::ids::NodeId;
 use crate::base::time::ClusterTime;
 use core::time::Duration;
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 /// The rules by which a change of the configuration admits servers.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Admission {
+pub(crate) enum AdmissionRules {
     /// The rules below level 3: a new role also admits a server that waits for approval, and only
     /// the history has the used invitations.
     Lenient,
@@ -30,7 +30,7 @@ pub struct UsedInvite {
     pub until: ClusterTime,
 }
 
-impl Shared {
+impl SharedConfig {
     /// Whether this server has asked to become a member, and no operator has approved it yet.
     pub fn awaits_approval(&self, node: NodeId) -> bool {
         self.member(node).is_some_and(|member| !member.is_in())
@@ -74,7 +74,7 @@ impl Shared {
         })
     }
 
-    /// Applies [`Admission::Strict`] to this configuration, which `change` made from `before`.
+    /// Applies [`AdmissionRules::Strict`] to this configuration, which `change` made from `before`.
     pub(super) fn admit_strictly(
         &mut self,
         before: &Self,

@@ -42,15 +42,15 @@ pub struct Founders(BTreeMap<NodeId, Incarnation>);
 /// A list of founders is not ordered by number, or is too long.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 #[error("the founders must be sorted by id, and at most {MEMBERS_MAX}")]
-pub struct NotFounders;
+pub struct InvalidFounders;
 
 impl TryFrom<Vec<(NodeId, Incarnation)>> for Founders {
-    type Error = NotFounders;
+    type Error = InvalidFounders;
 
-    fn try_from(pairs: Vec<(NodeId, Incarnation)>) -> Result<Self, NotFounders> {
+    fn try_from(pairs: Vec<(NodeId, Incarnation)>) -> Result<Self, InvalidFounders> {
         let is_ordered = pairs.is_sorted_by(|(one, _), (next, _)| one < next);
         if !is_ordered || pairs.len() > MEMBERS_MAX {
-            return Err(NotFounders);
+            return Err(InvalidFounders);
         }
         Ok(Self(pairs.into_iter().collect()))
     }
@@ -110,7 +110,7 @@ pub enum RecordError {
     },
     /// The list of founders is invalid.
     #[error(transparent)]
-    Founders(#[from] NotFounders),
+    Founders(#[from] InvalidFounders),
 }
 
 const HEAD_BYTES: usize = 24;
@@ -199,7 +199,7 @@ pub enum BootstrapStage {
 
 /// Why a member of the list does not found the cluster with this server at the moment.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
-pub enum Obstacle {
+pub enum BootstrapObstacle {
     /// The member does not answer.
     #[error("it does not answer")]
     Silent,
@@ -258,7 +258,7 @@ pub enum Obstacle {
 #[must_use = "a founding goes on only by what is done here"]
 pub enum BootstrapStep {
     /// Ask again, because these members are not ready.
-    Wait(Vec<(NodeId, Obstacle)>),
+    Wait(Vec<(NodeId, BootstrapObstacle)>),
     /// Make this record durable, and then call [`Bootstrap::kept`].
     Keep(BootstrapRecord),
     /// Format the data directory with these founders.
@@ -272,7 +272,7 @@ pub enum BootstrapStep {
     "this data directory has agreed to start with another list of `[members]`: restore that list; or, if no \
      member serves, empty the data directories of all of them"
 )]
-pub struct OtherList;
+pub struct MemberListMismatch;
 
 /// The state of one server that founds a cluster.
 #[derive(Clone, Debug)]
@@ -297,10 +297,12 @@ impl Bootstrap {
         config: Config,
         kept: Option<BootstrapRecord>,
         drawn: Incarnation,
-    ) -> Result<Self, OtherList> {
+    ) -> Result<Self, MemberListMismatch> {
         let list = config.shared().mark().hash;
         let (incarnation, agreed) = match kept {
-            Some(kept) if kept.agreed.is_some() && kept.list != list => return Err(OtherList),
+            Some(kept) if kept.agreed.is_some() && kept.list != list => {
+                return Err(MemberListMismatch);
+            }
             Some(kept) => (kept.incarnation, kept.agreed),
             None => (drawn, None),
         };
@@ -379,18 +381,18 @@ impl Bootstrap {
         &self,
         peer: NodeId,
         message: Option<&'w BootstrapMessage>,
-    ) -> Result<&'w BootstrapMessage, Obstacle> {
-        let message = message.ok_or(Obstacle::Silent)?;
+    ) -> Result<&'w BootstrapMessage, BootstrapObstacle> {
+        let message = message.ok_or(BootstrapObstacle::Silent)?;
         if message.version != VERSION {
             let found = message.version;
-            return Err(Obstacle::Version { found });
+            return Err(BootstrapObstacle::Version { found });
         }
         if message.cluster != self.config.cluster() {
             let found = message.cluster;
-            return Err(Obstacle::Cluster { found });
+            return Err(BootstrapObstacle::Cluster { found });
         }
         if message.node != peer {
-            return Err(Obstacle::Member {
+            return Err(BootstrapObstacle::Member {
                 found: message.node,
             });
         }
@@ -399,24 +401,28 @@ impl Bootstrap {
             BootstrapStage::Alone | BootstrapStage::Agreed(_)
                 if message.list != self.record.list =>
             {
-                return Err(Obstacle::List);
+                return Err(BootstrapObstacle::List);
             }
-            BootstrapStage::Founded(with) if *with != own => return Err(Obstacle::Disagrees),
+            BootstrapStage::Founded(with) if *with != own => {
+                return Err(BootstrapObstacle::Disagrees);
+            }
             BootstrapStage::Alone | BootstrapStage::Agreed(_) | BootstrapStage::Founded(_) => {}
         }
         let Some(founders) = &self.record.agreed else {
             return match &message.stage {
-                BootstrapStage::Founded(_) => Err(Obstacle::Forgotten),
+                BootstrapStage::Founded(_) => Err(BootstrapObstacle::Forgotten),
                 BootstrapStage::Alone | BootstrapStage::Agreed(_) => Ok(message),
             };
         };
         let (expected, found) = (founders.of(peer).unwrap_or_default(), message.incarnation);
         if expected != found {
-            return Err(Obstacle::Incarnation { expected, found });
+            return Err(BootstrapObstacle::Incarnation { expected, found });
         }
         match &message.stage {
-            BootstrapStage::Alone => Err(Obstacle::NotYet),
-            BootstrapStage::Agreed(others) if others != founders => Err(Obstacle::Disagrees),
+            BootstrapStage::Alone => Err(BootstrapObstacle::NotYet),
+            BootstrapStage::Agreed(others) if others != founders => {
+                Err(BootstrapObstacle::Disagrees)
+            }
             BootstrapStage::Agreed(_) | BootstrapStage::Founded(_) => Ok(message),
         }
     }
@@ -425,7 +431,7 @@ impl Bootstrap {
     fn agree(
         &self,
         messages: &[&BootstrapMessage],
-        mut obstacles: Vec<(NodeId, Obstacle)>,
+        mut obstacles: Vec<(NodeId, BootstrapObstacle)>,
     ) -> BootstrapStep {
         let mut founders = Founders::default();
         let own = (self.config.me(), self.record.incarnation);
@@ -442,7 +448,7 @@ impl Bootstrap {
         };
         let disagreeing: Vec<_> = messages.iter().filter(disagrees).collect();
         let disagreeing = disagreeing.into_iter();
-        obstacles.extend(disagreeing.map(|message| (message.node, Obstacle::Disagrees)));
+        obstacles.extend(disagreeing.map(|message| (message.node, BootstrapObstacle::Disagrees)));
         if !obstacles.is_empty() {
             return BootstrapStep::Wait(obstacles);
         }

@@ -1,8 +1,8 @@
 //! Changes of the shared configuration. Each is a compare-and-set in the log.
 
 use super::{
-    Access, Admission, ConfigVersion, Enforcement, KeyHash, Member, Membership, PlannedRole,
-    Policy, Quota, Right, Role, Rule, Shared, Zone, codec,
+    Access, AdmissionRules, ConfigVersion, Enforcement, KeyHash, Member, Membership, PlannedRole,
+    Policy, Quota, Right, Role, Rule, SharedConfig, Zone, codec,
 };
 use crate::base::ids::{ChangeId, NodeId, Slot, ZoneId};
 use crate::base::limits::{
@@ -261,7 +261,7 @@ pub enum ChangeConflict {
     AwaitsApproval,
 }
 
-impl Shared {
+impl SharedConfig {
     /// The configuration after `change`, which was decided at slot `at`. The author of the change
     /// had read the version `expect`. If the configuration has changed since, it stays as it is
     /// (compare-and-set). So a slot makes at most one change, and the new version has the number of
@@ -274,13 +274,13 @@ impl Shared {
         expect: ChangeId,
         change: &Change,
     ) -> Result<Self, Refused> {
-        self.apply_by(Admission::Strict, (at, stamp), by, expect, change)
+        self.apply_by(AdmissionRules::Strict, (at, stamp), by, expect, change)
     }
 
     /// Like [`Self::apply`], by the rules of a certain level.
     pub(crate) fn apply_by(
         &self,
-        admission: Admission,
+        admission: AdmissionRules,
         (at, stamp): (Slot, ClusterTime),
         by: &str,
         expect: ChangeId,
@@ -293,7 +293,7 @@ impl Shared {
         }
         let mut next = self.clone();
         next.put(stamp, change)?;
-        if admission == Admission::Strict {
+        if admission == AdmissionRules::Strict {
             next.admit_strictly(self, change)?;
         }
         if codec::body(&next).len() > CONFIG_BYTES_MAX - CONFIG_HISTORY_BYTES {

@@ -20,7 +20,8 @@
 use super::rights::check_user;
 use super::shared::{check_location, check_members, check_texts, check_zone_name};
 use super::{
-    Access, AppliedChange, Change, ConfigError, Invite, Member, Policy, Right, Rights, Shared, Zone,
+    Access, AppliedChange, Change, ConfigError, Invite, Member, Policy, Right, Rights,
+    SharedConfig, Zone,
 };
 use crate::base::ids::{ChangeId, ClusterId, Epoch, NodeId, Slot, ZoneId};
 use crate::base::limits::{
@@ -83,7 +84,7 @@ struct HashedFields {
 type ConfigTuple<B, L, H> = (u8, ClusterId, u64, B, L, H);
 
 /// The bytes over which the hash of a configuration is computed.
-pub(super) fn body(shared: &Shared) -> Vec<u8> {
+pub(super) fn body(shared: &SharedConfig) -> Vec<u8> {
     let mut body = bytes_of(&hashed_fields(shared));
     let has_rights = shared.rights != Rights::default();
     if shared.holds_back() || has_rights {
@@ -98,7 +99,7 @@ pub(super) fn body(shared: &Shared) -> Vec<u8> {
     body
 }
 
-fn hashed_fields(shared: &Shared) -> impl Serialize {
+fn hashed_fields(shared: &SharedConfig) -> impl Serialize {
     (
         shared.epoch,
         &shared.members,
@@ -133,7 +134,7 @@ fn by_zone<T>(held_back: Vec<(ZoneId, T)>) -> Result<BTreeMap<ZoneId, T>, FormEr
     Ok(held_back.into_iter().collect())
 }
 
-impl Shared {
+impl SharedConfig {
     /// Encodes the whole configuration with its history.
     pub fn encode(&self) -> Bytes {
         let version = self.version();

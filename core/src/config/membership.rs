@@ -7,7 +7,7 @@
 //! until the others can do without it.
 
 use super::codec::{bytes_of, take};
-use super::{ChangeConflict, FormError, Member, Shared};
+use super::{ChangeConflict, FormError, Member, SharedConfig};
 use crate::base::ids::{Epoch, NodeId, Slot};
 use crate::base::limits::MEMBERS_MAX;
 use alloc::vec::Vec;
@@ -151,7 +151,7 @@ impl Member {
     }
 }
 
-impl Shared {
+impl SharedConfig {
     /// The current voters.
     pub fn membership(&self) -> Membership {
         Membership {

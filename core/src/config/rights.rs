@@ -28,7 +28,7 @@ pub(crate) use grant_hint::command;
 pub use principal::{KeyHash, Principal, Unauthenticated, User};
 pub(crate) use quota::UserLimits;
 pub use quota::UserQuota;
-pub use scope::Reach;
+pub use scope::PermittedLocks;
 
 /// Names of clients that do not authenticate as a user. No user with an API key can have one of
 /// them.

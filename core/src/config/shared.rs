@@ -83,7 +83,7 @@ pub struct Policy {
 /// The configuration that all servers have in common. The log has its changes, and it is part of
 /// the machine's state.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub struct Shared {
+pub struct SharedConfig {
     pub(super) cluster: ClusterId,
     pub(super) epoch: Epoch,
     pub(super) members: Vec<Member>,
@@ -127,7 +127,7 @@ pub enum ConfigRelation {
     Forked,
 }
 
-impl Shared {
+impl SharedConfig {
     /// The first configuration of a cluster. The order of the members in the list does not matter.
     pub fn genesis(cluster: ClusterId, mut members: Vec<Member>) -> Result<Self, ConfigError> {
         members.sort_by_key(|member| member.node);

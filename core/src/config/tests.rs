@@ -51,9 +51,9 @@ fn a_wrong_list_is_refused() {
     assert_eq!(config(1, &ten), Err(ConfigError::Size { found: 10 }));
 }
 
-fn genesis() -> Shared {
+fn genesis() -> SharedConfig {
     let members = vec![member(2), member(1), member(3)];
-    Shared::genesis(ClusterId([7; 16]), members).unwrap()
+    SharedConfig::genesis(ClusterId([7; 16]), members).unwrap()
 }
 
 fn policy(members_min: u8) -> Change {
@@ -74,7 +74,7 @@ fn zone(name: &str) -> Change {
 }
 
 /// A change whose author has read `shared`.
-fn changed(shared: &Shared, at: u64, change: &Change) -> Result<Shared, Refused> {
+fn changed(shared: &SharedConfig, at: u64, change: &Change) -> Result<SharedConfig, Refused> {
     let expect = shared.mark().change;
     shared.apply(
         Slot::new(at),
@@ -86,7 +86,7 @@ fn changed(shared: &Shared, at: u64, change: &Change) -> Result<Shared, Refused>
 }
 
 /// Makes `count` changes, one per slot from `first`.
-fn chain(shared: &Shared, first: u64, count: usize) -> Shared {
+fn chain(shared: &SharedConfig, first: u64, count: usize) -> SharedConfig {
     (first..).take(count).fold(shared.clone(), |shared, at| {
         changed(&shared, at, &policy(u8::from(at % 2 == 0))).unwrap()
     })
@@ -94,19 +94,19 @@ fn chain(shared: &Shared, first: u64, count: usize) -> Shared {
 
 #[test]
 fn equal_lists_begin_equal_configurations() {
-    let other = Shared::genesis(ClusterId([7; 16]), vec![member(3), member(2), member(1)]);
-    assert_eq!(other.as_ref().map(Shared::mark), Ok(genesis().mark()));
+    let other = SharedConfig::genesis(ClusterId([7; 16]), vec![member(3), member(2), member(1)]);
+    assert_eq!(other.as_ref().map(SharedConfig::mark), Ok(genesis().mark()));
     assert_eq!(genesis().mark().change, ChangeId::new(0));
     let elsewhere = Member {
         http: "127.0.0.1:7600".into(),
         ..member(1)
     };
-    let other = Shared::genesis(ClusterId([7; 16]), vec![elsewhere, member(2), member(3)]);
+    let other = SharedConfig::genesis(ClusterId([7; 16]), vec![elsewhere, member(2), member(3)]);
     assert_eq!(
         genesis().relation_of(other.unwrap().mark()),
         ConfigRelation::Forked
     );
-    let other = Shared::genesis(ClusterId([8; 16]), vec![member(1), member(2), member(3)]);
+    let other = SharedConfig::genesis(ClusterId([8; 16]), vec![member(1), member(2), member(3)]);
     assert_ne!(other.unwrap().mark(), genesis().mark());
 }
 
@@ -262,7 +262,7 @@ fn the_history_is_bounded_and_what_is_forgotten_is_believed() {
     assert!(by.iter().all(|by| *by == "ann"));
 }
 
-fn sample() -> Shared {
+fn sample() -> SharedConfig {
     let shared = changed(&genesis(), 5, &zone("prod")).unwrap();
     let moved = Member {
         node: NodeId::new(2),
@@ -284,8 +284,8 @@ fn golden_bytes() {
         .map(|byte| std::format!("{byte:02x}"))
         .collect();
     assert_eq!(hex, GOLDEN);
-    assert_eq!(Shared::parse(&bytes), Ok(sample()));
-    assert_eq!(Shared::parse(&genesis().encode()), Ok(genesis()));
+    assert_eq!(SharedConfig::parse(&bytes), Ok(sample()));
+    assert_eq!(SharedConfig::parse(&genesis().encode()), Ok(genesis()));
 }
 
 fn drain(node: u64, drains: bool) -> Change {
@@ -298,7 +298,7 @@ fn the_drain_flag_is_encoded_and_hashed() {
     let drained = changed(&sample(), 302, &drain(2, true)).unwrap();
     assert!(drained.drains(NodeId::new(2)) && !drained.drains(NodeId::new(3)));
     let bytes = drained.encode();
-    assert_eq!(Shared::parse(&bytes), Ok(drained.clone()));
+    assert_eq!(SharedConfig::parse(&bytes), Ok(drained.clone()));
     let outcome = changed(&sample(), 302, &drain(2, false)).unwrap();
     assert_ne!(outcome.mark(), drained.mark());
     let back = changed(&drained, 303, &drain(2, false)).unwrap();
@@ -308,12 +308,12 @@ fn the_drain_flag_is_encoded_and_hashed() {
     let refused = Err(FormError::Impossible(
         "a server that is not a member is listed as draining",
     ));
-    assert_eq!(Shared::parse(&stranger.encode()), refused);
+    assert_eq!(SharedConfig::parse(&stranger.encode()), refused);
 }
 
 #[test]
 fn which_zones_are_closed_is_in_the_bytes_and_in_the_hash() {
-    let shut = |shared: &Shared, at, name: &str, access| {
+    let shut = |shared: &SharedConfig, at, name: &str, access| {
         let name = name.into();
         changed(shared, at, &Change::Access { name, access })
     };
@@ -328,18 +328,18 @@ fn which_zones_are_closed_is_in_the_bytes_and_in_the_hash() {
     assert_eq!(frozen.access(ZoneId::new(0)), Access::Open);
     let bytes = frozen.encode();
     assert_eq!(bytes[0], 2, "an older server can't keep it, and says so");
-    assert_eq!(Shared::parse(&bytes), Ok(frozen.clone()));
+    assert_eq!(SharedConfig::parse(&bytes), Ok(frozen.clone()));
     for len in 0..bytes.len() {
-        assert!(Shared::parse(&bytes[..len]).is_err(), "{len}");
+        assert!(SharedConfig::parse(&bytes[..len]).is_err(), "{len}");
     }
     let open = shut(&frozen, 303, "prod", Access::Open).unwrap();
     assert_eq!(open.encode()[0], 2, "the history tells of it");
-    assert_eq!(Shared::parse(&open.encode()), Ok(open.clone()));
+    assert_eq!(SharedConfig::parse(&open.encode()), Ok(open.clone()));
     let rate = NonZeroU32::new(100);
     let name = "prod".into();
     let slowed = changed(&sample(), 302, &Change::Rate { name, rate }).unwrap();
     assert_eq!((slowed.rate(prod), frozen.rate(prod)), (rate, None));
-    assert_eq!(Shared::parse(&slowed.encode()), Ok(slowed.clone()));
+    assert_eq!(SharedConfig::parse(&slowed.encode()), Ok(slowed.clone()));
     assert_ne!(slowed.mark(), open.mark());
     // Bytes that no server writes.
     let refused = |closed: &[(u32, Access)]| {
@@ -347,7 +347,7 @@ fn which_zones_are_closed_is_in_the_bytes_and_in_the_hash() {
         bytes[0] = 2;
         let rates: [(u32, u32); 0] = [];
         bytes.extend(postcard::to_allocvec(&(closed, &rates[..])).unwrap());
-        let error = Shared::parse(&bytes).unwrap_err();
+        let error = SharedConfig::parse(&bytes).unwrap_err();
         assert!(matches!(error, FormError::Impossible(_)), "{error:?}");
     };
     refused(&[]);
@@ -403,23 +403,30 @@ fn one_that_may_lead_never_drains() {
 fn every_cut_and_every_addition_is_refused() {
     let bytes = sample().encode();
     for len in 0..bytes.len() {
-        assert_eq!(Shared::parse(&bytes[..len]), Err(FormError::Form), "{len}");
+        assert_eq!(
+            SharedConfig::parse(&bytes[..len]),
+            Err(FormError::Form),
+            "{len}"
+        );
     }
     let longer = [&bytes[..], &[0]].concat();
     assert_eq!(
-        Shared::parse(&longer),
+        SharedConfig::parse(&longer),
         Err(FormError::Trailing { extra: 1 })
     );
     let later = [&[5], &bytes[1..]].concat();
-    assert_eq!(Shared::parse(&later), Err(FormError::Version { found: 5 }));
+    assert_eq!(
+        SharedConfig::parse(&later),
+        Err(FormError::Version { found: 5 })
+    );
 }
 
 #[test]
 fn what_could_not_be_is_not_believed() {
-    let impossible = |change: &dyn Fn(&mut Shared)| {
+    let impossible = |change: &dyn Fn(&mut SharedConfig)| {
         let mut shared = sample();
         change(&mut shared);
-        Shared::parse(&shared.encode())
+        SharedConfig::parse(&shared.encode())
     };
     assert!(impossible(&|_| ()).is_ok());
     assert!(matches!(
@@ -430,7 +437,7 @@ fn what_could_not_be_is_not_believed() {
         impossible(&|shared| shared.members.reverse()),
         Err(FormError::Config(_))
     ));
-    let twice = |shared: &mut Shared| {
+    let twice = |shared: &mut SharedConfig| {
         let zone = shared.zones[&ZoneId::new(1)].clone();
         shared.zones.insert(ZoneId::new(2), zone);
     };
@@ -438,12 +445,12 @@ fn what_could_not_be_is_not_believed() {
         impossible(&twice),
         Err(FormError::Impossible("two zones have one name"))
     );
-    let swap = |shared: &mut Shared| shared.history.swap(0, 1);
+    let swap = |shared: &mut SharedConfig| shared.history.swap(0, 1);
     assert_eq!(
         impossible(&swap),
         Err(FormError::Impossible("the history is not sorted"))
     );
-    let long = |shared: &mut Shared| shared.history[0].by = "x".repeat(129);
+    let long = |shared: &mut SharedConfig| shared.history[0].by = "x".repeat(129);
     assert!(impossible(&long).is_err());
 }
 
@@ -458,7 +465,7 @@ fn the_first_configuration_fits_a_superblock() {
         ..Member::default()
     };
     let members = (0..MEMBERS_MAX as u64).map(long).collect();
-    let shared = Shared::genesis(ClusterId([7; 16]), members).unwrap();
+    let shared = SharedConfig::genesis(ClusterId([7; 16]), members).unwrap();
     assert!(shared.encode().len() <= 3840, "{}", shared.encode().len());
 }
 
@@ -468,8 +475,8 @@ proptest! {
         let mut bytes = sample().encode().to_vec();
         let at = at.index(bytes.len());
         bytes[at] = byte;
-        if let Ok(shared) = Shared::parse(&bytes) {
-            prop_assert_eq!(Shared::parse(&shared.encode()), Ok(shared));
+        if let Ok(shared) = SharedConfig::parse(&bytes) {
+            prop_assert_eq!(SharedConfig::parse(&shared.encode()), Ok(shared));
         }
     }
 }

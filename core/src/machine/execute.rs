@@ -1,19 +1,23 @@
 //! The effect of each command once it is known to be new, and its dry run.
 
 use super::delivery::dedup::RequestSource;
-use super::lock::grant::{GrantTerms, Wanted};
-use super::lock::plan::{ClaimToDecide, Judged};
+use super::lock::grant::{GrantTerms, WantedLock};
+use super::lock::plan::{ClaimPlan, ClaimToDecide};
 use super::store::queue_key::QueueKey;
-use super::store::records::{Grant, GrantOptions, Lock, Outcome, Session, Ticket, TicketAction};
-use super::view::history::What;
-use super::work_queue::{FailureReport, Push};
-use super::{Machine, Origin};
+use super::store::records::{
+    Grant, GrantOptions, Lock, RequestOutcome, Session, Ticket, TicketAction,
+};
+use super::view::history::LockEventKind;
+use super::work_queue::{FailureReport, PushFields};
+use super::{LogPosition, Machine};
 use crate::base::ids::{Fence, TicketId, ZoneId};
 use crate::collections::table::Ref;
 use crate::protocol::answer::{Answer, Event, Refusal, Table as Limited};
-use crate::protocol::command::{Acquire, Client, Command, CommandId, Kill, Life, Mode, Operation};
+use crate::protocol::command::{
+    Acquire, Command, CommandId, Kill, Lifetime, Mode, Operation, RetryIdentity,
+};
 use crate::protocol::key::Key;
-use crate::protocol::lock_set::{Part, Parts, PerLock};
+use crate::protocol::lock_set::{LockSet, Part, PerLock};
 use alloc::boxed::Box;
 use alloc::vec;
 use alloc::vec::Vec;
@@ -30,11 +34,11 @@ impl Machine {
     /// answer itself.
     pub(super) fn operate(
         &mut self,
-        origin: Origin,
+        origin: LogPosition,
         command: &Command,
         from: RequestSource,
         events: &mut Vec<Event>,
-    ) -> (Answer, Option<Outcome>) {
+    ) -> (Answer, Option<RequestOutcome>) {
         let zone = command.zone;
         let refused = |refusal| (Answer::Refused(refusal), None);
         let answer = match &command.operation {
@@ -87,7 +91,9 @@ impl Machine {
                 self.set_limit(zone, (name, group, *max), events)
             }
             Operation::RemoveLimit { name } => self.remove_limit(zone, name, events),
-            push @ Operation::Push { .. } => self.push((origin, zone), Push::of(push), events),
+            push @ Operation::Push { .. } => {
+                self.push((origin, zone), PushFields::of(push), events)
+            }
             Operation::Complete { key, fence } => self.report((zone, key, *fence), None, events),
             Operation::FailAttempt { key, fence } | Operation::ReportFailure { key, fence, .. } => {
                 let failure = FailureReport::of(&command.operation);
@@ -110,7 +116,7 @@ impl Machine {
     pub(super) fn foresee(&self, command: &Command) -> Result<DryRun, Refusal> {
         let zone = command.zone;
         let session = self.session_that_asks(command)?;
-        let origin = Origin::after(self.applied);
+        let origin = LogPosition::after(self.applied);
         let ends = match &command.operation {
             Operation::Acquire(acquire) => {
                 let acquire = self.choice_of((zone, &command.principal), acquire)?;
@@ -119,10 +125,10 @@ impl Machine {
             }
             Operation::Convert(convert) => return self.foresee_conversion(zone, convert, session),
             Operation::Release { key, fence, all } => {
-                let is_known = command.client != Client::None;
+                let is_known = command.client != RetryIdentity::None;
                 match self.plan_release((zone, key, *fence), *all, is_known)? {
-                    Released::Grant(at) => vec![at],
-                    Released::Entry(_) | Released::Already(_) => vec![],
+                    ReleasePlan::Grant(at) => vec![at],
+                    ReleasePlan::Entry(_) | ReleasePlan::Already(_) => vec![],
                 }
             }
             Operation::Transfer { key, fence, to } => {
@@ -149,7 +155,9 @@ impl Machine {
                 none(self.plan_limit(zone, (name, group, *max))?)
             }
             Operation::RemoveLimit { name } => none(self.limit_named(zone, name)?),
-            push @ Operation::Push { .. } => none(self.plan_push((origin, zone), Push::of(push))?),
+            push @ Operation::Push { .. } => {
+                none(self.plan_push((origin, zone), PushFields::of(push))?)
+            }
             Operation::Complete { key, fence }
             | Operation::FailAttempt { key, fence }
             | Operation::ReportFailure { key, fence, .. } => {
@@ -177,12 +185,12 @@ impl Machine {
 
     fn acquire(
         &mut self,
-        origin: Origin,
+        origin: LogPosition,
         command: &Command,
         acquire: &Acquire,
         from: RequestSource,
         events: &mut Vec<Event>,
-    ) -> Result<(Answer, Option<Outcome>), Refusal> {
+    ) -> Result<(Answer, Option<RequestOutcome>), Refusal> {
         self.check_room_for_value(command.zone, &acquire.parts)?;
         if acquire.parts.indirect().is_some() {
             return self.acquire_indirect((origin, command, acquire), from);
@@ -210,14 +218,15 @@ impl Machine {
         let judged = self.plan(&claim, &mut visits);
         self.spend_visits(visits);
         let judged = judged?;
-        if let Judged::One(parts) = judged {
+        if let ClaimPlan::One(parts) = judged {
             return self.acquire(origin, command, &acquire.of_one(parts), from, events);
         }
         let options = self.options_of(command, acquire, holder);
         let wanted = found.into_iter().zip(acquire.parts.iter());
-        let wanted = wanted.map(|(at, part)| Wanted::new(self.lock_for(zone, at, part), part.mode));
-        let wanted: PerLock<Wanted> = wanted.collect();
-        if judged == Judged::Waits {
+        let wanted =
+            wanted.map(|(at, part)| WantedLock::new(self.lock_for(zone, at, part), part.mode));
+        let wanted: PerLock<WantedLock> = wanted.collect();
+        if judged == ClaimPlan::Waits {
             let (ticket, action) = ((origin.ticket(), zone), TicketAction::Take(options));
             return Ok(self.enqueue(&wanted, ticket, acquire.wait_ms, action, from));
         }
@@ -252,7 +261,7 @@ impl Machine {
     /// Grants locks to a claim that did not wait.
     pub(super) fn grant_at_once(
         &mut self,
-        wanted: &[Wanted],
+        wanted: &[WantedLock],
         options: GrantOptions,
         (command, from): (&Command, RequestSource),
     ) -> Ref<Grant> {
@@ -269,10 +278,17 @@ impl Machine {
     }
 
     /// The answer to a claim that gets this grant at once, and the outcome for its retries.
-    pub(super) fn granted(&self, at: Ref<Grant>, parts: Parts) -> (Answer, Option<Outcome>) {
+    pub(super) fn granted(
+        &self,
+        at: Ref<Grant>,
+        parts: LockSet,
+    ) -> (Answer, Option<RequestOutcome>) {
         let grant = self.describe(at, parts, false);
         let fence = grant.fence;
-        (Answer::Granted(grant), Some(Outcome::Granted { fence }))
+        (
+            Answer::Granted(grant),
+            Some(RequestOutcome::Granted { fence }),
+        )
     }
 
     /// The lock of a part. The first claim for a lock decides how it is shared.
@@ -346,7 +362,7 @@ impl Machine {
     pub(super) fn look(
         &mut self,
         zone: ZoneId,
-        parts: &Parts,
+        parts: &LockSet,
         events: &mut Vec<Event>,
     ) -> PerLock<Option<Ref<Lock>>> {
         let settle = |part: &Part| self.settle(zone, &part.key, events);
@@ -383,7 +399,7 @@ impl Machine {
         }
         let identifier = self.name(&[], session);
         if !identifier.is_empty() {
-            let has_it = acquire.life == Life::Session;
+            let has_it = acquire.life == Lifetime::Session;
             return Box::from(if has_it { &[] } else { identifier });
         }
         match session.filter(|_| command.principal.is_empty()) {
@@ -405,21 +421,21 @@ impl Machine {
         let is_known = !matches!(from, RequestSource::Anonymous);
         let released = self.plan_release((zone, key, fence), all, is_known)?;
         let (already, entered) = match released {
-            Released::Already(None) => (true, 0),
-            Released::Already(Some(dead)) => {
+            ReleasePlan::Already(None) => (true, 0),
+            ReleasePlan::Already(Some(dead)) => {
                 self.budget.allow_one();
                 self.lose(dead, events);
                 self.wake(false, events);
                 (true, 0)
             }
-            Released::Entry(at) => {
+            ReleasePlan::Entry(at) => {
                 self.grants.change(at, |grant| grant.entered -= 1);
                 (false, self.grants.at(at).entered)
             }
-            Released::Grant(at) => {
+            ReleasePlan::Grant(at) => {
                 self.budget.allow_one();
                 self.tell_no_more(at);
-                self.note_grant(at, What::Released, None);
+                self.note_grant(at, LockEventKind::Released, None);
                 self.end(at, events);
                 self.wake(false, events);
                 (false, 0)
@@ -438,24 +454,24 @@ impl Machine {
         (zone, key, fence): (ZoneId, &Key, Fence),
         all: bool,
         is_known: bool,
-    ) -> Result<Released, Refusal> {
+    ) -> Result<ReleasePlan, Refusal> {
         let given = self.zones.get(&zone).map(|zone| zone.fence);
         if fence > given.unwrap_or_default() {
             return Err(Refusal::NotHeld);
         }
         let found = self.grant_of(zone, key.as_bytes(), fence);
         let Some(at) = found.filter(|at| self.is_alive(self.grants.at(*at))) else {
-            return Ok(Released::Already(found));
+            return Ok(ReleasePlan::Already(found));
         };
         if self.grants.at(at).entered <= 1 || all {
-            return Ok(Released::Grant(at));
+            return Ok(ReleasePlan::Grant(at));
         }
         if !is_known {
             return Err(Refusal::Invalid {
                 what: "a retry of a release that counts down must be known as one",
             });
         }
-        Ok(Released::Entry(at))
+        Ok(ReleasePlan::Entry(at))
     }
 
     fn cancel(
@@ -514,7 +530,7 @@ impl Machine {
 
 /// What a release ends.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Released {
+pub(super) enum ReleasePlan {
     /// Nothing, because the grant had already ended. Its record may still exist.
     Already(Option<Ref<Grant>>),
     /// One entry of a re-entrant grant.

@@ -1,7 +1,7 @@
 //! Ends what is due, in bounded pieces (rule 42).
 
 use super::Machine;
-use super::store::records::{Ending, Grant, Request, Session, Ticket};
+use super::store::records::{Grant, KeyedRequest, Session, SessionEnding, Ticket};
 use super::work_queue::Item;
 use crate::base::ids::ZoneId;
 use crate::base::time::ClusterTime;
@@ -18,11 +18,11 @@ pub(super) mod deferred_work;
 
 /// A record whose time has ended. If several end at the same time, they are handled in this order.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Due {
+pub(super) enum DueRecord {
     Session(Ref<Session>),
     Lease(Ref<Grant>),
     Ticket(Ref<Ticket>),
-    Answer(Ref<Request>),
+    Answer(Ref<KeyedRequest>),
     Item(Ref<Item>),
 }
 
@@ -35,23 +35,23 @@ impl Machine {
             && self.is_due(due)
         {
             match due {
-                Due::Session(session) => {
+                DueRecord::Session(session) => {
                     self.spend(1);
-                    self.end_session(session, Ending::Expired, events);
+                    self.end_session(session, SessionEnding::Expired, events);
                 }
-                Due::Lease(grant) => {
+                DueRecord::Lease(grant) => {
                     self.spend(self.grants.keys_held(grant));
                     self.lose(grant, events);
                 }
-                Due::Ticket(ticket) => {
+                DueRecord::Ticket(ticket) => {
                     self.spend(self.keys_wanted(ticket));
                     self.fail(ticket, events);
                 }
-                Due::Answer(request) => {
+                DueRecord::Answer(request) => {
                     self.spend(1);
                     self.requests.forget(request);
                 }
-                Due::Item(item) => {
+                DueRecord::Item(item) => {
                     self.spend(1);
                     self.item_due(item);
                 }
@@ -61,13 +61,13 @@ impl Machine {
     }
 
     /// The record that is due first, in one zone or in all.
-    pub(super) fn first_due(&self, zone: Option<ZoneId>) -> Option<Due> {
+    pub(super) fn first_due(&self, zone: Option<ZoneId>) -> Option<DueRecord> {
         let all = [
-            self.sessions.timers().first(zone).map(Due::Session),
-            self.grants.timers().first(zone).map(Due::Lease),
-            self.tickets.timers().first(zone).map(Due::Ticket),
-            self.requests.timers().first(zone).map(Due::Answer),
-            self.items.timers().first(zone).map(Due::Item),
+            self.sessions.timers().first(zone).map(DueRecord::Session),
+            self.grants.timers().first(zone).map(DueRecord::Lease),
+            self.tickets.timers().first(zone).map(DueRecord::Ticket),
+            self.requests.timers().first(zone).map(DueRecord::Answer),
+            self.items.timers().first(zone).map(DueRecord::Item),
         ];
         // For equal times `min_by_key` returns the first.
         all.into_iter()
@@ -78,34 +78,34 @@ impl Machine {
     /// The zones in which something is due, in order.
     pub(super) fn zones_due(&self) -> impl Iterator<Item = ZoneId> + use<> {
         let mut zones = BTreeSet::new();
-        zones.extend(self.zones_due_by(self.sessions.timers(), Due::Session));
-        zones.extend(self.zones_due_by(self.grants.timers(), Due::Lease));
-        zones.extend(self.zones_due_by(self.tickets.timers(), Due::Ticket));
-        zones.extend(self.zones_due_by(self.requests.timers(), Due::Answer));
-        zones.extend(self.zones_due_by(self.items.timers(), Due::Item));
+        zones.extend(self.zones_due_by(self.sessions.timers(), DueRecord::Session));
+        zones.extend(self.zones_due_by(self.grants.timers(), DueRecord::Lease));
+        zones.extend(self.zones_due_by(self.tickets.timers(), DueRecord::Ticket));
+        zones.extend(self.zones_due_by(self.requests.timers(), DueRecord::Answer));
+        zones.extend(self.zones_due_by(self.items.timers(), DueRecord::Item));
         zones.into_iter()
     }
 
     fn zones_due_by<T>(
         &self,
         timers: &Timers<T>,
-        kind: fn(Ref<T>) -> Due,
+        kind: fn(Ref<T>) -> DueRecord,
     ) -> impl Iterator<Item = ZoneId> {
         let firsts = timers.firsts().iter();
         firsts.map_while(move |(zone, at)| self.is_due(kind(*at)).then_some(*zone))
     }
 
-    pub(super) fn is_due(&self, due: Due) -> bool {
+    pub(super) fn is_due(&self, due: DueRecord) -> bool {
         self.due_at(due) <= self.stamp
     }
 
-    pub(super) fn due_at(&self, due: Due) -> ClusterTime {
+    pub(super) fn due_at(&self, due: DueRecord) -> ClusterTime {
         match due {
-            Due::Session(at) => self.grace.effective(self.sessions.at(at).deadline),
-            Due::Lease(at) => self.grace.effective(self.grants.at(at).deadline()),
-            Due::Ticket(at) => self.tickets.at(at).deadline,
-            Due::Answer(at) => self.requests.at(at).forget_at,
-            Due::Item(at) => self.items.at(at).until,
+            DueRecord::Session(at) => self.grace.effective(self.sessions.at(at).deadline),
+            DueRecord::Lease(at) => self.grace.effective(self.grants.at(at).deadline()),
+            DueRecord::Ticket(at) => self.tickets.at(at).deadline,
+            DueRecord::Answer(at) => self.requests.at(at).forget_at,
+            DueRecord::Item(at) => self.items.at(at).until,
         }
     }
 }

@@ -5,8 +5,8 @@
 //! (`indirect.rs`). So permits expire, survive restarts and are counted by the code for locks, and
 //! a grant stays counted where it was if the rules change.
 
-use super::lock::grant::Wanted;
-use super::store::Scope;
+use super::lock::grant::WantedLock;
+use super::store::ReopenScope;
 use super::store::queue_key::QueueKey;
 use super::store::records::{Lock, Ticket};
 use super::{Machine, u64_of};
@@ -28,8 +28,8 @@ mod review;
 mod usage;
 mod view;
 
-pub(super) use review::{Review, Reviews};
-pub(crate) use usage::LimitUse;
+pub(super) use review::{LimitReview, LimitReviews};
+pub(crate) use usage::LimitUsageScan;
 pub use view::LimitView;
 
 /// A limit, or an override of one.
@@ -100,7 +100,7 @@ impl Machine {
     pub(super) fn limit_full(&self, zone: ZoneId, queue_key: QueueKey, counter: &Part) -> Refusal {
         let lock = self.locks.named(zone, counter.key.as_bytes());
         // No holder is compatible with this mode, so all are shown.
-        let wanted = lock.map(|lock| Wanted::new(lock, Mode::Exclusive));
+        let wanted = lock.map(|lock| WantedLock::new(lock, Mode::Exclusive));
         Refusal::Limited {
             by: self.blockers(queue_key, None, wanted.into_iter()),
             limit: Box::new(LimitFull {
@@ -157,10 +157,12 @@ impl Machine {
                 self.take_out_overridden(&limit);
             }
             if self.may_free_channels(&limit) {
-                self.items.reopen_limit(zone, &limit.name, Scope::Dissolve);
+                self.items
+                    .reopen_limit(zone, &limit.name, ReopenScope::Dissolve);
             }
         } else {
-            self.items.reopen_limit(zone, &limit.name, Scope::Limit);
+            self.items
+                .reopen_limit(zone, &limit.name, ReopenScope::Limit);
         }
         self.rules.put(limit);
         self.reconsider(zone, &name, events);

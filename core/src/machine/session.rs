@@ -3,8 +3,8 @@
 use super::delivery::session_connections::SessionConnections;
 use super::execute::capped;
 use super::lock::grant::millis;
-use super::store::records::{Ending, Session, Work};
-use super::{Machine, Origin};
+use super::store::records::{DeferredTask, Session, SessionEnding};
+use super::{LogPosition, Machine};
 use crate::base::hash::hash64;
 use crate::base::ids::{RequestSeq, SessionId, ZoneId};
 use crate::base::level::Level;
@@ -34,7 +34,7 @@ impl Machine {
     /// Opens a session.
     pub(super) fn open_session(
         &mut self,
-        (origin, command): (Origin, &Command),
+        (origin, command): (LogPosition, &Command),
         ttl_ms: u64,
         identifier: &Bytes,
         (threads, grace_ms): (bool, Option<u64>),
@@ -42,7 +42,7 @@ impl Machine {
     ) -> Result<Answer, Refusal> {
         let zone = command.zone;
         if let Some(dead) = self.plan_session(command, identifier)? {
-            self.end_session(dead, Ending::Expired, events);
+            self.end_session(dead, SessionEnding::Expired, events);
         }
         let id = self.session_id(origin);
         let deadline = self.stamp.plus(Duration::from_millis(ttl_ms));
@@ -117,7 +117,7 @@ impl Machine {
         let at = self.living_session(zone, id)?;
         self.budget.allow_one();
         self.lose_overdue(at, events);
-        self.end_session(at, Ending::Closed, events);
+        self.end_session(at, SessionEnding::Closed, events);
         Ok(Answer::SessionClosed { session: id })
     }
 
@@ -126,11 +126,11 @@ impl Machine {
     pub(super) fn end_session(
         &mut self,
         at: Ref<Session>,
-        ending: Ending,
+        ending: SessionEnding,
         events: &mut Vec<Event>,
     ) {
         self.sessions.end(at, ending);
-        if ending == Ending::Expired {
+        if ending == SessionEnding::Expired {
             let session = self.sessions.at(at).id;
             events.push(Event::SessionExpired { session });
         }
@@ -148,7 +148,7 @@ impl Machine {
                 return;
             }
             if self.budget.is_used_up() {
-                self.leave_over(Work::Session(at));
+                self.leave_over(DeferredTask::Session(at));
                 return;
             }
             if let Some(grant) = grant {

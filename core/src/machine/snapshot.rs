@@ -25,14 +25,14 @@
 //! at that slot, and [`Machine::snapshot_slice`] writes a limited part of it. If a record changes
 //! before it is written, its table keeps the old copy until then.
 
-use super::{Form, Limits, Machine, u64_of};
-use crate::base::hash::{Stream64, hash64};
+use super::{Limits, Machine, StateScope, u64_of};
+use crate::base::hash::{StreamHasher, hash64};
 use crate::base::ids::{Slot, SnapshotId};
 use crate::entry::Entry;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use bytes::Bytes;
-use primitives::Writer;
+use primitives::StateWriter;
 use sections::{Section, TABLES};
 
 pub(super) mod answer_codec;
@@ -50,11 +50,11 @@ mod sessions;
 mod users;
 mod validate;
 
-pub use restore::{Restore, RestoreError};
+pub use restore::{RestoreError, SnapshotRestorer};
 
 /// The result of writing one slice of a snapshot.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Slice {
+pub enum SnapshotSlice {
     /// No chunk is full yet.
     More,
     /// The next chunk.
@@ -79,7 +79,7 @@ pub enum Slice {
 
 /// A snapshot that is being written.
 #[derive(Debug)]
-struct Sweeping {
+struct SnapshotInProgress {
     slot: Slot,
     /// The version of the content.
     version: u16,
@@ -90,20 +90,20 @@ struct Sweeping {
     out: Vec<u8>,
     chunk_bytes: usize,
     chunks: u32,
-    hash: Stream64,
+    hash: StreamHasher,
 }
 
 /// When snapshots are due, and the one that is being written.
 #[derive(Debug, Default)]
-pub(super) struct Schedule {
+pub(super) struct SnapshotSchedule {
     /// Bytes of the entries since the last snapshot came due.
     log_bytes: u64,
     /// Whether the last entry made a snapshot due.
     is_due: bool,
-    sweeping: Option<Sweeping>,
+    sweeping: Option<SnapshotInProgress>,
 }
 
-impl Schedule {
+impl SnapshotSchedule {
     /// Counts an entry that was applied.
     pub(super) fn count(&mut self, entry: &Entry, limits: &Limits) {
         let bytes = u64_of(entry.bytes().len());
@@ -138,15 +138,15 @@ impl Machine {
     pub fn open_snapshot(&mut self) {
         assert!(self.snapshots.sweeping.is_none(), "one snapshot at a time");
         assert!(
-            self.form == Form::Full,
+            self.form == StateScope::Full,
             "only a server with the whole state writes a snapshot"
         );
         let version = head::version_of(self);
         let mut out = Vec::new();
-        head::put_all(&mut Writer(&mut out), self);
+        head::put_all(&mut StateWriter(&mut out), self);
         let tables = TABLES.iter().filter(|table| table.since <= version);
         let groups = tables.map(|table| (table.open)(self)).collect();
-        self.snapshots.sweeping = Some(Sweeping {
+        self.snapshots.sweeping = Some(SnapshotInProgress {
             slot: self.applied,
             version,
             groups,
@@ -154,14 +154,14 @@ impl Machine {
             out,
             chunk_bytes: self.limits.snapshot_chunk_bytes.max(1),
             chunks: 0,
-            hash: Stream64::new(),
+            hash: StreamHasher::new(),
         });
     }
 
     /// A hash of the present state: of all that a snapshot contains. It walks all records.
     pub fn state_hash(&self) -> u64 {
         let mut out = Vec::new();
-        let mut to = Writer(&mut out);
+        let mut to = StateWriter(&mut out);
         head::put_all(&mut to, self);
         let version = head::version_of(self).max(head::VERSION_WITH_USERS);
         let tables = TABLES.iter().filter(|table| table.since <= version);
@@ -171,14 +171,14 @@ impl Machine {
 
     /// Continues the snapshot that is being written, by about `records_max` records and at most one
     /// chunk. `None` if no snapshot is being written.
-    pub fn snapshot_slice(&mut self, records_max: usize) -> Option<Slice> {
+    pub fn snapshot_slice(&mut self, records_max: usize) -> Option<SnapshotSlice> {
         let mut sweeping = self.snapshots.sweeping.take()?;
         let mut left = records_max.max(1);
         while left > 0 && sweeping.wants_more() {
             left = left.saturating_sub(self.sweep_group(&mut sweeping));
         }
         let slice = sweeping.cut();
-        if !matches!(slice, Slice::Done { .. }) {
+        if !matches!(slice, SnapshotSlice::Done { .. }) {
             self.snapshots.sweeping = Some(sweeping);
         }
         Some(slice)
@@ -193,9 +193,9 @@ impl Machine {
         self.open_snapshot();
         loop {
             match self.snapshot_slice(usize::MAX) {
-                Some(Slice::More) => {}
-                Some(Slice::Chunk { index, bytes, .. }) => put(index, &bytes)?,
-                Some(Slice::Done { id, chunks }) => return Ok((id, chunks)),
+                Some(SnapshotSlice::More) => {}
+                Some(SnapshotSlice::Chunk { index, bytes, .. }) => put(index, &bytes)?,
+                Some(SnapshotSlice::Done { id, chunks }) => return Ok((id, chunks)),
                 None => panic!("a snapshot is open until it is done"),
             }
         }
@@ -203,7 +203,7 @@ impl Machine {
 
     /// Writes the next group of the section, or moves to the next section. Returns the work done,
     /// in records; everything else counts as one record.
-    fn sweep_group(&mut self, to: &mut Sweeping) -> usize {
+    fn sweep_group(&mut self, to: &mut SnapshotInProgress) -> usize {
         if let Section::Table(table, _) = to.section
             && let Some(records) = (table.sweep)(self, &mut to.out)
         {
@@ -216,7 +216,7 @@ impl Machine {
 
 /// Computes the hash in the id of a snapshot with these chunks.
 pub fn hash_of<'c>(chunks: impl IntoIterator<Item = &'c [u8]>) -> u64 {
-    let mut hash = Stream64::new();
+    let mut hash = StreamHasher::new();
     for chunk in chunks {
         hash_chunk(&mut hash, chunk);
     }
@@ -224,13 +224,13 @@ pub fn hash_of<'c>(chunks: impl IntoIterator<Item = &'c [u8]>) -> u64 {
 }
 
 /// Adds a chunk and its length.
-fn hash_chunk(hash: &mut Stream64, payload: &[u8]) {
+fn hash_chunk(hash: &mut StreamHasher, payload: &[u8]) {
     hash.update(payload);
     let bytes = u32::try_from(payload.len()).unwrap_or(u32::MAX);
     hash.update(&bytes.to_le_bytes());
 }
 
-impl Sweeping {
+impl SnapshotInProgress {
     fn wants_more(&self) -> bool {
         !self.section.is_end() && self.out.len() < self.chunk_bytes
     }
@@ -238,18 +238,18 @@ impl Sweeping {
     fn begin_next(&mut self) {
         self.section = self.section.next(self.version);
         if let Some(groups) = self.groups.pop_front() {
-            Writer(&mut self.out).count(groups);
+            StateWriter(&mut self.out).count(groups);
         }
     }
 
     /// Cuts off a chunk if one is full, or if it is the last one.
-    fn cut(&mut self) -> Slice {
+    fn cut(&mut self) -> SnapshotSlice {
         let is_end = self.section.is_end();
         if self.out.len() < self.chunk_bytes && !is_end {
-            return Slice::More;
+            return SnapshotSlice::More;
         }
         if self.out.is_empty() {
-            return Slice::Done {
+            return SnapshotSlice::Done {
                 id: SnapshotId {
                     slot: self.slot,
                     hash: self.hash.digest(),
@@ -262,7 +262,7 @@ impl Sweeping {
         hash_chunk(&mut self.hash, &bytes);
         let index = self.chunks;
         self.chunks += 1;
-        Slice::Chunk {
+        SnapshotSlice::Chunk {
             slot: self.slot,
             index,
             bytes,

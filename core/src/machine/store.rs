@@ -11,7 +11,7 @@
 //! | [`Requests`] | the outcomes of requests with keys | |
 //! | [`Metadata`] | the data on locks | |
 //! | [`Users`] | users that hold locks or wait for them | the number of their locks |
-//! | [`Rules`] | limits and their overrides | the trie of their groups |
+//! | [`LimitRules`] | limits and their overrides | the trie of their groups |
 //! | [`Items`] | the items of work queues, the cursors of round robins, and what searches remember | channels, queues, and the order of ready channels |
 //!
 //! Each part dereferences to its main table, for reading only.
@@ -37,7 +37,7 @@ macro_rules! tables {
             }
         }
 
-        $(impl super::Tabled for $record {
+        $(impl super::TableRecord for $record {
             fn table(machine: &super::Machine) -> &super::Table<Self> {
                 &machine.$field.$table
             }
@@ -71,10 +71,11 @@ pub(super) use grants::Grants;
 #[cfg(test)]
 pub(super) use items::RELIST_VISITS;
 pub(super) use items::{
-    Channel, ChannelGroup, Cursor, Items, KindBits, KindId, Marks, Reopening, Room, Scope, Turn,
-    Verdicts, Walk, WalkPosition, WorkQueue, WorkerKind, WorkerKinds,
+    Channel, ChannelGroup, ChannelWalk, Items, KindBits, LockAvailability, ReopenScope, Reopening,
+    RoundRobinCursor, RoundRobinTurn, SearchMarks, WalkPosition, WorkQueue, WorkerKind,
+    WorkerKindId, WorkerKinds, WorkerVerdicts,
 };
-pub(super) use limits::Rules;
+pub(super) use limits::LimitRules;
 pub(super) use locks::Locks;
 pub(super) use metadata::Metadata;
 pub(super) use queues::Queues;
@@ -84,7 +85,7 @@ pub(super) use tickets::Tickets;
 pub(super) use users::Users;
 
 /// A kind of record, with its bare table for snapshots.
-pub(super) trait Tabled: Clone {
+pub(super) trait TableRecord: Clone {
     fn table(machine: &Machine) -> &Table<Self>;
 
     /// The table, to sweep it or to fill it from a snapshot. Nothing that is derived follows a

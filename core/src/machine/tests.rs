@@ -4,13 +4,13 @@ use super::*;
 use crate::base::ids::{Ballot, Boot, Epoch, RequestId, RequestSeq, Seed};
 use crate::base::limits::{GRACE, OFFER_MS};
 use crate::base::rng::Rng;
-use crate::protocol::answer::{Blocker, Grant as Granted, Loss, Taken};
+use crate::protocol::answer::{Blocker, Grant as Granted, Loss, TakenGrant};
 use crate::protocol::command::{
-    Acquire, Cause, Client, Command, CommandId, Convert, Force, Kill, Life, Mode, Operation,
-    Validity,
+    Acquire, Cause, Command, CommandId, Convert, Force, Kill, Lifetime, Mode, Operation,
+    RetryIdentity, Validity,
 };
 use crate::protocol::key::Key;
-use crate::protocol::lock_set::{Part, Parts};
+use crate::protocol::lock_set::{LockSet, Part};
 use crate::protocol::log_codec;
 use crate::protocol::tags::Tags;
 use bytes::Bytes;
@@ -138,14 +138,14 @@ impl World {
     }
 
     /// Does the same as [`Self::batch`] without an audit, which would take too long for many commands.
-    pub(super) fn batch_unaudited(&mut self, commands: &[(Client, Operation)]) {
+    pub(super) fn batch_unaudited(&mut self, commands: &[(RetryIdentity, Operation)]) {
         self.audits = false;
         self.batch(commands);
         self.audits = true;
     }
 
     /// Applies one entry with these commands. Returns the events.
-    pub(super) fn batch(&mut self, commands: &[(Client, Operation)]) -> Vec<Event> {
+    pub(super) fn batch(&mut self, commands: &[(RetryIdentity, Operation)]) -> Vec<Event> {
         let mut encoded = Vec::new();
         for (client, operation) in commands {
             encoded.push(self.encode(Validity::ALWAYS, *client, operation.clone()));
@@ -153,7 +153,7 @@ impl World {
         self.entry(EntryKind::Batch, &encoded)
     }
 
-    fn encode(&mut self, validity: Validity, client: Client, operation: Operation) -> Bytes {
+    fn encode(&mut self, validity: Validity, client: RetryIdentity, operation: Operation) -> Bytes {
         self.seq += 1;
         log_codec::encode(&Command {
             zone: ZoneId::new(self.zone),
@@ -173,7 +173,7 @@ impl World {
     pub(super) fn valid(
         &mut self,
         validity: Validity,
-        client: Client,
+        client: RetryIdentity,
         operation: Operation,
     ) -> Answer {
         let command = self.encode(validity, client, operation);
@@ -185,7 +185,11 @@ impl World {
     }
 
     /// Applies one entry with this command. Returns its answer and all other events.
-    pub(super) fn told(&mut self, client: Client, operation: Operation) -> (Answer, Vec<Event>) {
+    pub(super) fn told(
+        &mut self,
+        client: RetryIdentity,
+        operation: Operation,
+    ) -> (Answer, Vec<Event>) {
         let mut events = self.batch(&[(client, operation)]);
         let at = events
             .iter()
@@ -198,7 +202,7 @@ impl World {
 
     /// Applies one entry with this command. Returns its answer, and checks that nothing else
     /// happens.
-    pub(super) fn ask(&mut self, client: Client, operation: Operation) -> Answer {
+    pub(super) fn ask(&mut self, client: RetryIdentity, operation: Operation) -> Answer {
         let (answer, events) = self.told(client, operation);
         assert_eq!(events, [], "nothing but an answer");
         answer
@@ -210,14 +214,18 @@ impl World {
         self.batch(&[])
     }
 
-    pub(super) fn granted(&mut self, client: Client, operation: Operation) -> Granted {
+    pub(super) fn granted(&mut self, client: RetryIdentity, operation: Operation) -> Granted {
         match self.ask(client, operation) {
             Answer::Granted(grant) => grant,
             other => panic!("{other:?}"),
         }
     }
 
-    pub(super) fn queued(&mut self, client: Client, operation: Operation) -> (TicketId, u64) {
+    pub(super) fn queued(
+        &mut self,
+        client: RetryIdentity,
+        operation: Operation,
+    ) -> (TicketId, u64) {
         match self.ask(client, operation) {
             Answer::Queued { ticket, position } => (ticket, position),
             other => panic!("{other:?}"),
@@ -237,7 +245,7 @@ impl World {
     ) -> SessionId {
         let identifier = Bytes::from_static(identifier.as_bytes());
         match self.ask(
-            Client::None,
+            RetryIdentity::None,
             Operation::OpenSession {
                 ttl_ms,
                 identifier,
@@ -260,11 +268,11 @@ pub(super) fn path(name: &str) -> Key {
     Key::from_path(name).unwrap()
 }
 
-pub(super) fn acquire(name: &str, mode: Mode, life: Life, wait_ms: u64) -> Operation {
+pub(super) fn acquire(name: &str, mode: Mode, life: Lifetime, wait_ms: u64) -> Operation {
     Operation::Acquire(Acquire {
         wait_ms,
         holder: Bytes::from_static(b"h"),
-        ..Acquire::of(Parts::one(path(name), mode), life)
+        ..Acquire::of(LockSet::one(path(name), mode), life)
     })
 }
 
@@ -291,12 +299,12 @@ pub(super) fn reentrant(mut operation: Operation) -> Operation {
     operation
 }
 
-pub(super) fn parts(names: &[(&str, Mode)]) -> Parts {
+pub(super) fn parts(names: &[(&str, Mode)]) -> LockSet {
     let part = |(name, mode): &(&str, Mode)| Part {
         key: path(name),
         mode: *mode,
     };
-    Parts::new(names.iter().map(part).collect()).unwrap()
+    LockSet::new(names.iter().map(part).collect()).unwrap()
 }
 
 /// A claim for several locks, with a lease.
@@ -308,19 +316,19 @@ pub(super) fn claim(names: &[(&str, Mode)], wait_ms: u64) -> Operation {
     operation
 }
 
-pub(super) const LEASE: Life = Life::Lease { ttl_ms: 10_000 };
+pub(super) const LEASE: Lifetime = Lifetime::Lease { ttl_ms: 10_000 };
 pub(super) use crate::protocol::command::Mode::{Exclusive, Shared};
 
 pub(super) fn lease(name: &str) -> Operation {
     acquire(name, Exclusive, LEASE, 0)
 }
 
-pub(super) fn key(id: u128) -> Client {
-    Client::Key(RequestId::new(id))
+pub(super) fn key(id: u128) -> RetryIdentity {
+    RetryIdentity::Key(RequestId::new(id))
 }
 
-pub(super) fn numbered(id: SessionId, seq: u64, done_through: u64) -> Client {
-    Client::Session {
+pub(super) fn numbered(id: SessionId, seq: u64, done_through: u64) -> RetryIdentity {
+    RetryIdentity::Session {
         id,
         seq: RequestSeq::new(seq),
         done_through: RequestSeq::new(done_through),
@@ -410,11 +418,11 @@ fn slots_are_applied_once_in_order() {
 #[test]
 fn agreed_time_never_goes_back() {
     let mut world = World::new();
-    world.granted(Client::None, lease("a"));
+    world.granted(RetryIdentity::None, lease("a"));
     let stamp = world.machine.stamp();
     world.ms -= 500;
     assert_eq!(
-        world.ask(Client::None, lease("a")),
+        world.ask(RetryIdentity::None, lease("a")),
         Answer::Refused(held_by(Fence::new((1 << 20) + 1), Exclusive))
     );
     assert_eq!(world.machine.stamp(), stamp);
@@ -435,8 +443,8 @@ fn a_command_that_cannot_be_read_changes_nothing_and_is_counted() {
 fn a_command_out_of_bounds_is_answered_and_changes_nothing() {
     let mut world = World::new();
     let answer = world.ask(
-        Client::None,
-        acquire("a", Exclusive, Life::Lease { ttl_ms: 1 }, 0),
+        RetryIdentity::None,
+        acquire("a", Exclusive, Lifetime::Lease { ttl_ms: 1 }, 0),
     );
     assert_eq!(
         answer,
@@ -454,7 +462,7 @@ fn a_forwarded_command_is_applied_once() {
         validity: Validity::ALWAYS,
         zone: ZoneId::new(0),
         principal: Bytes::new(),
-        client: Client::None,
+        client: RetryIdentity::None,
         command_id: CommandId {
             node: NodeId::new(2),
             boot: Boot::new(3),
@@ -501,7 +509,7 @@ fn digests_see_the_log_and_not_the_tables() {
             let mode = if rng.below(2) == 0 { Shared } else { Exclusive };
             let operation = acquire(name, mode, LEASE, rng.below(2) * 5000);
             let client = if rng.below(2) == 0 {
-                Client::None
+                RetryIdentity::None
             } else {
                 key(step)
             };
@@ -517,13 +525,13 @@ fn digests_see_the_log_and_not_the_tables() {
 fn digests_tell_different_answers_apart() {
     let mut worlds = [World::new(), World::new()];
     let digests = worlds.each_mut().map(|world| {
-        world.granted(Client::None, lease("a"));
+        world.granted(RetryIdentity::None, lease("a"));
         world.machine.digest()
     });
     assert_eq!(digests[0], digests[1]);
     let [a, b] = &mut worlds;
-    a.granted(Client::None, lease("b"));
-    b.granted(Client::None, acquire("b", Shared, LEASE, 0));
+    a.granted(RetryIdentity::None, lease("b"));
+    b.granted(RetryIdentity::None, acquire("b", Shared, LEASE, 0));
     assert_ne!(a.machine.digest(), b.machine.digest());
     assert_ne!(a.machine.state_hash(), b.machine.state_hash());
 }
@@ -534,7 +542,7 @@ fn digests_tell_different_answers_to_one_log_apart() {
     let run = |limits| {
         let mut world = World::with_limits(limits);
         let mut answer = || {
-            let answer = world.ask(Client::None, lease("a"));
+            let answer = world.ask(RetryIdentity::None, lease("a"));
             (
                 matches!(answer, Answer::Refused(Refusal::Held { .. })),
                 world.machine.digest(),
@@ -557,17 +565,17 @@ fn digests_tell_different_answers_to_one_log_apart() {
 fn the_first_leader_start_gives_the_floor_of_all_fences() {
     let mut world = World::new();
     assert_eq!(
-        world.granted(Client::None, lease("a")).fence,
+        world.granted(RetryIdentity::None, lease("a")).fence,
         Fence::new((1 << 20) + 1)
     );
     world.start(Fence::new(1 << 40));
     assert_eq!(
-        world.granted(Client::None, lease("b")).fence,
+        world.granted(RetryIdentity::None, lease("b")).fence,
         Fence::new((1 << 20) + 2)
     );
     world.zone = 4;
     assert_eq!(
-        world.granted(Client::None, lease("a")).fence,
+        world.granted(RetryIdentity::None, lease("a")).fence,
         Fence::new((1 << 20) + 1)
     );
 }
@@ -575,12 +583,12 @@ fn the_first_leader_start_gives_the_floor_of_all_fences() {
 #[test]
 fn zones_do_not_meet() {
     let mut world = World::new();
-    let fence = world.granted(Client::None, lease("a")).fence;
+    let fence = world.granted(RetryIdentity::None, lease("a")).fence;
     world.zone = 1;
-    let other = world.granted(Client::None, lease("a"));
+    let other = world.granted(RetryIdentity::None, lease("a"));
     assert_eq!(other.fence, fence, "fences are compared per key only");
     assert_eq!(other.zone, ZoneId::new(1));
-    world.ask(Client::None, release("a", fence));
+    world.ask(RetryIdentity::None, release("a", fence));
     world.zone = 0;
     assert_eq!(world.inspect("a").holders.len(), 1);
 }

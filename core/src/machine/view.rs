@@ -1,7 +1,7 @@
 //! Views of the state that need no command.
 
 use super::lock::grant::millis;
-use super::lock::metadata::CardView;
+use super::lock::metadata::MetadataView;
 use super::store::queue_tree;
 use super::store::records::{Grant, Hold, Lock, LockMetadata, QueueEntry, Ticket};
 use super::{HolderSearches, Machine, u64_of};
@@ -12,7 +12,7 @@ use crate::collections::table::Ref;
 use crate::protocol::answer::Blocker;
 use crate::protocol::command::{CommandId, Mode};
 use crate::protocol::key::{Key, is_reserved};
-use crate::protocol::lock_set::Parts;
+use crate::protocol::lock_set::LockSet;
 use alloc::vec::Vec;
 use bytes::Bytes;
 use core::ops::Bound;
@@ -47,7 +47,7 @@ pub struct LockView {
     /// The number of waiting claims.
     pub waiting: u64,
     /// The data on the lock, if any.
-    pub card: Option<CardView>,
+    pub card: Option<MetadataView>,
 }
 
 /// One holder of a lock.
@@ -75,7 +75,7 @@ pub struct HolderView {
 
 /// How much a zone uses of what quotas limit.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub struct Used {
+pub struct ZoneUsage {
     /// Locks that are held or waited for. Each counts once for each holder and each waiting claim.
     pub locks: u64,
     /// The part of `locks` that is waited for.
@@ -103,7 +103,7 @@ pub struct WaiterView {
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct TicketView {
     /// The locks that it wants, each with its mode.
-    pub parts: Parts,
+    pub parts: LockSet,
     /// The session that waits, if any.
     pub session: Option<SessionId>,
     /// Whether its locks are offered to it, so that it has to confirm.
@@ -146,8 +146,8 @@ impl Machine {
     }
 
     /// What each zone uses, ordered by zone number.
-    pub fn used(&self) -> Vec<Used> {
-        let used = |zone: &ZoneId| Used {
+    pub fn used(&self) -> Vec<ZoneUsage> {
+        let used = |zone: &ZoneId| ZoneUsage {
             locks: u64_of(self.grants.held_in(*zone) + self.queues.waiting_in(*zone)),
             tickets: u64_of(self.queues.waiting_in(*zone)),
             sessions: u64_of(self.sessions.open_in(*zone)),

@@ -5,10 +5,10 @@
 //! when its holder reports it as done, and comes back if the grant ends in any other way.
 //! `search.rs` chooses the channel for a worker.
 
-use super::store::Marks;
+use super::store::SearchMarks;
 use super::store::records::Grant;
-use super::view::history::What;
-use super::{Machine, Origin};
+use super::view::history::LockEventKind;
+use super::{LogPosition, Machine};
 use crate::base::ids::{Fence, ItemId, ZoneId};
 use crate::base::level::Level;
 use crate::base::time::ClusterTime;
@@ -38,14 +38,14 @@ pub(super) use failure::FailureReport;
 pub use failure::ItemFailure;
 pub(crate) use item::Item;
 pub use item::ItemState;
-pub(super) use search::{Search, Unfinished};
-pub(super) use search_budget::Searches;
+pub(super) use search::{ChannelSearch, SearchUnfinished};
+pub(super) use search_budget::SearchBudget;
 pub use view::{ItemView, QueueView};
-pub(super) use workers::Workers;
+pub(super) use workers::WaitingWorkers;
 
 /// The values of a push.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Push<'a> {
+pub(super) struct PushFields<'a> {
     channel: &'a Key,
     data: &'a [u8],
     replace: bool,
@@ -55,7 +55,7 @@ pub(super) struct Push<'a> {
     retries_last: bool,
 }
 
-impl<'a> Push<'a> {
+impl<'a> PushFields<'a> {
     pub(super) fn of(push: &'a Operation) -> Self {
         let &Operation::Push {
             ref channel,
@@ -85,8 +85,8 @@ impl Machine {
     /// The item that a push would store, and the last item of its channel if the push replaces that.
     pub(super) fn plan_push(
         &self,
-        (origin, zone): (Origin, ZoneId),
-        push: Push<'_>,
+        (origin, zone): (LogPosition, ZoneId),
+        push: PushFields<'_>,
     ) -> Result<(Item, Option<Ref<Item>>), Refusal> {
         if self.shared.access(zone) != Access::Open {
             return Err(Refusal::ZoneClosed);
@@ -106,7 +106,7 @@ impl Machine {
             since: self.stamp,
             turn: origin.packed(),
             resumed: 0,
-            marks: Marks::default(),
+            marks: SearchMarks::default(),
             state,
             until,
             priority: push.priority,
@@ -143,8 +143,8 @@ impl Machine {
     /// Adds an item to the end of its channel, or updates the last one.
     pub(super) fn push(
         &mut self,
-        (origin, zone): (Origin, ZoneId),
-        push: Push<'_>,
+        (origin, zone): (LogPosition, ZoneId),
+        push: PushFields<'_>,
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
         let (new, last) = self.plan_push((origin, zone), push)?;
@@ -254,7 +254,7 @@ impl Machine {
         self.tell_no_more(grant);
         let failure = failure.filter(|_| self.level >= Level::SENDER_TIME);
         let cause = failure.map(FailureReport::cause);
-        self.note_grant(grant, What::Released, cause.as_ref());
+        self.note_grant(grant, LockEventKind::Released, cause.as_ref());
         self.end(grant, events);
         self.budget.allow_one();
         self.wake(false, events);
@@ -268,7 +268,7 @@ impl Machine {
             return self.items.remove(at);
         }
         let (zone, channel) = (item.zone, item.channel.clone());
-        let turn = Origin::after(self.applied).packed();
+        let turn = LogPosition::after(self.applied).packed();
         self.items.change(at, |item| item.resume(turn, self.level));
         self.mark_workers_of(zone, channel.as_bytes());
     }
@@ -308,7 +308,7 @@ impl Machine {
     /// Lets an item wait for a worker at once, with all of its attempts.
     pub(super) fn retry_item(
         &mut self,
-        (origin, zone): (Origin, ZoneId),
+        (origin, zone): (LogPosition, ZoneId),
         (queue, item): (&Key, ItemId),
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {

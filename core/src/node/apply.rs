@@ -1,15 +1,15 @@
 //! Applies a decided entry and answers this server's own callers.
 
 use super::Node;
-use super::output::{Failure, Halt, OperatorEvent, Output, Reply};
+use super::output::{Failure, HaltReason, OperatorEvent, Output, Reply};
 use super::pending::{AbandonedTicket, ProposedCommand, ReplyTo, comes_back};
 use super::rights::leave_out_others;
 use crate::base::ids::{Slot, Tag, TicketId, ZoneId};
 use crate::base::level::Level;
 use crate::entry::Entry;
-use crate::machine::{Form, Found};
+use crate::machine::{LockOwnerRef, StateScope};
 use crate::protocol::answer::{Answer, Event, Grant, Loss, Refusal};
-use crate::protocol::command::{Client, CommandId, Life, Operation, Unheard};
+use crate::protocol::command::{CommandId, Lifetime, Operation, RetryIdentity, UndeliveredGrant};
 use crate::protocol::key::KeyKind;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -68,10 +68,10 @@ impl Node {
         let (me, membership) = (self.config.me(), self.config.membership());
         // A server that leaves the cluster does not need to change its role.
         let is_member = self.config.shared().member(me).is_some();
-        let is_right = Form::of(membership, me) == self.machine.form();
+        let is_right = StateScope::of(membership, me) == self.machine.form();
         if is_member && !is_right && !self.halted {
             let epoch = membership.epoch();
-            self.halt(Halt::Role { epoch });
+            self.halt(HaltReason::Role { epoch });
         }
     }
 
@@ -83,7 +83,7 @@ impl Node {
         let was_member = me <= shared.node_last();
         if was_member && !known.any(|member| member.node == me) {
             let change = shared.mark().change;
-            self.halt(Halt::Removed { change });
+            self.halt(HaltReason::Removed { change });
         }
     }
 
@@ -94,7 +94,7 @@ impl Node {
             .record(self.machine.applied(), self.machine.stamp());
         self.machine.apply(slot, entry, &mut events);
         if let Some(level) = self.machine.unknown_level() {
-            return self.halt(Halt::UnknownLevel { level });
+            return self.halt(HaltReason::UnknownLevel { level });
         }
         if self.replica.has_made(slot) {
             let ended = self.machine.ended().iter().copied();
@@ -184,12 +184,12 @@ impl Node {
         let is_alone = waiters.tags.len() == 1;
         for (tag, (client, identity)) in waiters.tags {
             let found = granted.filter(|_| !waiters.converts);
-            let found = found.map(|grant| Found::Grant(grant.fence));
+            let found = found.map(|grant| LockOwnerRef::Grant(grant.fence));
             let barred = found.and_then(|found| self.why_barred((&identity, waiters.zone), found));
             // A refusal says that nothing was changed, and only an anonymous grant is released at once.
             let barred = barred.map(|why| match client {
-                Client::None => why,
-                Client::Key(_) | Client::Session { .. } => Failure::Unknown,
+                RetryIdentity::None => why,
+                RetryIdentity::Key(_) | RetryIdentity::Session { .. } => Failure::Unknown,
             });
             if let Some(why) = barred.or(is_left.then_some(Failure::Unknown)) {
                 self.fail(tag, why);
@@ -197,7 +197,14 @@ impl Node {
                 unheard = Some(client);
             } else {
                 is_heard = true;
-                let asked = (if is_alone { client } else { Client::None }, WAITED);
+                let asked = (
+                    if is_alone {
+                        client
+                    } else {
+                        RetryIdentity::None
+                    },
+                    WAITED,
+                );
                 self.say((slot, waiters.zone), tag, asked, answer.clone());
             }
         }
@@ -292,7 +299,7 @@ impl Node {
         &mut self,
         (slot, zone): (Slot, ZoneId),
         tag: Tag,
-        asked: (Client, u64),
+        asked: (RetryIdentity, u64),
         mut answer: Answer,
     ) {
         let (mut token, mut unheard, mut item) = (None, None, None);
@@ -322,10 +329,14 @@ impl Node {
 
     /// What to report if a client does not get the answer with this grant. Only a grant without a
     /// timeout needs it, because that would otherwise never end.
-    fn unheard(&self, (client, request): (Client, u64), grant: &Grant) -> Option<Unheard> {
-        let is_kept = client != Client::None && self.machine.level() >= Level::IN_TIME;
-        let has_no_end = grant.life == Life::Static && grant.remaining_ms.is_none();
-        (is_kept && has_no_end).then_some(Unheard {
+    fn unheard(
+        &self,
+        (client, request): (RetryIdentity, u64),
+        grant: &Grant,
+    ) -> Option<UndeliveredGrant> {
+        let is_kept = client != RetryIdentity::None && self.machine.level() >= Level::IN_TIME;
+        let has_no_end = grant.life == Lifetime::Static && grant.remaining_ms.is_none();
+        (is_kept && has_no_end).then_some(UndeliveredGrant {
             fence: grant.fence,
             session: client.session(),
             request,
@@ -334,8 +345,8 @@ impl Node {
 
     /// Handles a grant for which this server has no caller. Without a key or session no client can
     /// ask for the grant again, so it is released.
-    fn give_back(&mut self, client: Client, grant: &Grant, request: u64) {
-        let operation = if client == Client::None {
+    fn give_back(&mut self, client: RetryIdentity, grant: &Grant, request: u64) {
+        let operation = if client == RetryIdentity::None {
             Some(Operation::Release {
                 key: grant.key().clone(),
                 fence: grant.fence,
@@ -378,7 +389,7 @@ impl Node {
             Answer::Queued { ticket, position }
         });
         let slot = self.machine.applied();
-        self.say((slot, zone), tag, (Client::None, WAITED), answer);
+        self.say((slot, zone), tag, (RetryIdentity::None, WAITED), answer);
     }
 
     /// No caller of this server waits for a ticket any more. The log decides what happens to it,
@@ -391,7 +402,7 @@ impl Node {
         }
         if self.machine.level() >= Level::IN_TIME {
             self.leave((zone, ticket), abandoned.last, comes_back(client, returns));
-        } else if client == Client::None {
+        } else if client == RetryIdentity::None {
             self.order(zone, Operation::Cancel { ticket });
         } else {
             return false;

@@ -7,17 +7,19 @@ use crate::base::ids::{
 };
 use crate::base::level::Level;
 pub use crate::base::token::Token;
-use crate::base::token::{Act, Bound};
+use crate::base::token::{Bound, SignedAction};
 use crate::config::{Identity, Principal};
 use crate::entry::Entry;
 use crate::machine::Machine;
-use crate::protocol::command::{Acquire, Client, Command, Configure, Force, Kill, Unheard, Write};
+use crate::protocol::command::{
+    Acquire, Command, Configure, Force, Kill, RetryIdentity, UndeliveredGrant, Write,
+};
 use crate::protocol::key::Key;
 use crate::protocol::schema::schema;
 use crate::query::{
     EventQuery, Group, ItemQuery, ItemState, LimitQuery, Listing, Paging, SessionQuery, TicketQuery,
 };
-pub use crate::replica::fitness::Space;
+pub use crate::replica::fitness::DiskSpace;
 use crate::replica::message::Message;
 use alloc::boxed::Box;
 use alloc::string::String;
@@ -25,7 +27,7 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 use core::net::IpAddr;
 pub use signed_requests::{Convert, Proof, Verify, claim_said, said};
-pub use timing::Timing;
+pub use timing::RequestTiming;
 
 mod cost;
 mod signed_requests;
@@ -88,7 +90,7 @@ pub enum Input {
     /// at each change. Records for which there is no space stay with the host until there is some.
     Space {
         /// How much space is left.
-        space: Space,
+        space: DiskSpace,
     },
     /// A chunk of the snapshot under construction was written, or dropped together with the
     /// snapshot. There is room for another one. At most [`crate::base::limits::SNAPSHOT_CHUNKS_OPEN`]
@@ -197,8 +199,8 @@ pub struct Request {
     /// The service's own user, for whom the service sends the request.
     pub on_behalf_of: Option<Box<str>>,
     /// How a retry is recognized. The client API has checked a session's secret already
-    /// (`Ask::Resume`).
-    pub client: Client,
+    /// (`ClientRequest::Resume`).
+    pub client: RetryIdentity,
     /// The ID of the request in the logs of all servers that handle it.
     pub trace: TraceId,
     /// The client's address, for the log. None for requests of the server itself.
@@ -206,9 +208,9 @@ pub struct Request {
     /// The key that a claim names, with its signature of the claim. None if the claim is not signed.
     pub claimant: Option<Box<Bound>>,
     /// When the request was sent and received.
-    pub timing: Timing,
+    pub timing: RequestTiming,
     /// The operation.
-    pub ask: Ask,
+    pub ask: ClientRequest,
 }
 
 impl Request {
@@ -224,7 +226,7 @@ impl Request {
 schema! { asks [
     /// The operation that a caller requests.
     #[derive(Clone, Debug, Eq, PartialEq)]
-    pub enum Ask
+    pub enum ClientRequest
 ] {
     /// Take a lock, or wait in its queue.
     Acquire(Acquire),
@@ -267,7 +269,7 @@ schema! { asks [
     /// Forecast the result of a request. The request is checked as usual, but not done.
     Explain {
         /// The request, which must be one that changes the state.
-        ask: Box<Ask>,
+        ask: Box<ClientRequest>,
         /// Whether this server answers alone, as with `Stale`.
         is_stale: bool,
     },
@@ -284,7 +286,7 @@ schema! { asks [
         /// The name of the zone.
         zone: String,
         /// The request.
-        ask: Box<Ask>,
+        ask: Box<ClientRequest>,
     },
 }}
 
@@ -339,7 +341,7 @@ pub enum Query {
     /// A list of sessions.
     Sessions(SessionQuery),
     /// The grants and claims of one session. The answer proves the grants, so the client API has
-    /// checked the session's secret already (`Ask::Resume`).
+    /// checked the session's secret already (`ClientRequest::Resume`).
     SessionContents {
         /// The session.
         session: SessionId,
@@ -378,11 +380,11 @@ impl Query {
     }
 
     /// Makes this a linearizable query, or one that a single server answers if `is_stale`.
-    pub fn ask(self, is_stale: bool) -> Ask {
+    pub fn ask(self, is_stale: bool) -> ClientRequest {
         if is_stale {
-            Ask::Stale(self)
+            ClientRequest::Stale(self)
         } else {
-            Ask::Read(self)
+            ClientRequest::Read(self)
         }
     }
 }
@@ -399,10 +401,10 @@ pub enum Admin {
         to: Option<NodeId>,
     },
     /// Report that a client did not get an answer. Only the server itself does so.
-    Unheard(Unheard),
+    Unheard(UndeliveredGrant),
 }
 
-impl Ask {
+impl ClientRequest {
     /// The request itself, without [`Self::Explain`] and [`Self::Elsewhere`] around it.
     pub fn inner(&self) -> &Self {
         if let Self::Explain { ask, .. } | Self::Elsewhere { ask, .. } = self {
@@ -489,16 +491,16 @@ impl Ask {
     }
 
     /// The proof of a request that is about one grant, and what its client signs.
-    pub(super) const fn proof(&self) -> Option<(&Proof, Act<'static>)> {
+    pub(super) const fn proof(&self) -> Option<(&Proof, SignedAction<'static>)> {
         schema!(signs [match self] {
-            Self::ReportFailure { proof, .. } => Some((proof, Act::Fail)),
+            Self::ReportFailure { proof, .. } => Some((proof, SignedAction::Fail)),
             _ => None,
         })
     }
 
-    const fn proof_mut(&mut self) -> Option<(&mut Proof, Act<'static>)> {
+    const fn proof_mut(&mut self) -> Option<(&mut Proof, SignedAction<'static>)> {
         schema!(signs [match self] {
-            Self::ReportFailure { proof, .. } => Some((proof, Act::Fail)),
+            Self::ReportFailure { proof, .. } => Some((proof, SignedAction::Fail)),
             _ => None,
         })
     }

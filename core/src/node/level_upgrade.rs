@@ -5,8 +5,8 @@ use super::output::{Failure, Output};
 use crate::base::ids::{Slot, TraceId};
 use crate::base::level::Level;
 use crate::base::time::HostTime;
-use crate::machine::Form;
-use crate::protocol::log_codec::{self, Notice};
+use crate::machine::StateScope;
+use crate::protocol::log_codec::{self, LevelNotice};
 use crate::replica::message::Proposal;
 use core::time::Duration;
 
@@ -18,7 +18,7 @@ const TOO_OLD: &str = "some servers run a version without this feature: upgrade 
 
 /// What this server has stored and sent about levels.
 #[derive(Debug)]
-pub(super) struct Levels {
+pub(super) struct LevelUpgrade {
     /// The level in the superblock.
     stored: Level,
     /// The highest level that the host was asked to store.
@@ -26,10 +26,10 @@ pub(super) struct Levels {
     /// The level of the newest snapshot, which may be under construction.
     pub(super) of_snapshot: Level,
     /// The last notice, and when it may be repeated.
-    sent: Option<(Notice, HostTime)>,
+    sent: Option<(LevelNotice, HostTime)>,
 }
 
-impl Levels {
+impl LevelUpgrade {
     pub(super) const fn new(of_snapshot: Level) -> Self {
         Self {
             stored: Level::LATEST,
@@ -40,7 +40,7 @@ impl Levels {
     }
 
     /// When `notice` may be sent.
-    fn due(&self, notice: Notice, now: HostTime) -> HostTime {
+    fn due(&self, notice: LevelNotice, now: HostTime) -> HostTime {
         let repeated = self.sent.filter(|(sent, _)| *sent == notice);
         repeated.map_or(now, |(_, at)| at.max(now))
     }
@@ -75,7 +75,7 @@ impl Node {
         !self.levels.stored.is_stored()
             && self.levels.of_snapshot == Level::FIRST
             && self.machine.level() == Level::IN_TIME
-            && self.machine.form() == Form::Full
+            && self.machine.form() == StateScope::Full
             && self.machine.applied() == self.replica.decided()
     }
 
@@ -93,7 +93,7 @@ impl Node {
     }
 
     /// The notice that this server has to send, if any.
-    fn notice(&self) -> Option<Notice> {
+    fn notice(&self) -> Option<LevelNotice> {
         let is_new = self.machine.applied() == Slot::default();
         if is_new || self.machine.level() == Level::LATEST || self.replica.leader().is_none() {
             return None;
@@ -101,12 +101,12 @@ impl Node {
         let (node, boot) = self.identity();
         if !self.machine.has_reported_level(node, boot) {
             let level = Level::LATEST.get();
-            return Some(Notice::Knows { node, boot, level });
+            return Some(LevelNotice::Knows { node, boot, level });
         }
         let stored = self.levels.stored;
         if stored > self.machine.level() && !self.machine.has_stored_level(node, stored) {
             let level = stored.get();
-            return Some(Notice::Stored { node, level });
+            return Some(LevelNotice::Stored { node, level });
         }
         let is_running = |member, start| {
             let is_heard = self.readiness.hears(self.now, member);
@@ -118,7 +118,7 @@ impl Node {
     }
 
     pub(super) fn tick_levels(&mut self) {
-        let is_due = |notice: &Notice| self.levels.due(*notice, self.now) <= self.now;
+        let is_due = |notice: &LevelNotice| self.levels.due(*notice, self.now) <= self.now;
         if let Some(notice) = self.notice().filter(is_due) {
             self.levels.sent = Some((notice, self.now.plus(REPEAT_AFTER)));
             // No caller waits for the notice, and it has no answer.

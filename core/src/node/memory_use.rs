@@ -1,7 +1,7 @@
 //! The queues of a server that others fill, with their limits.
 
 use super::pending::restart_cleanup::OPEN_MAX;
-use super::{Load, Node};
+use super::{Node, QueueUsage};
 use crate::base::limits::{HELD_OUTPUTS_MAX, MEMBERS_MAX, with_reserve};
 use alloc::vec::Vec;
 
@@ -11,8 +11,8 @@ const CATCH_UP_REQUESTS_MAX: usize = MEMBERS_MAX * 6;
 impl Node {
     /// The length of each queue that others fill, with its limit. The locks have their own quotas
     /// and limits, which the log enforces.
-    pub fn load(&self) -> Vec<Load> {
-        let (queues, of) = (&self.limits.queues, Load::of);
+    pub fn load(&self) -> Vec<QueueUsage> {
+        let (queues, of) = (&self.limits.queues, QueueUsage::of);
         // Each accepted request may have to wait for its ticket. The server's own commands, such as
         // the end of a ticket whose caller disconnected, are never refused.
         let both_max = with_reserve(queues.commands) + with_reserve(queues.waiters);

@@ -1,24 +1,24 @@
 //! Outputs of a node: everything that the host does for it.
 
 use super::input::Token;
-pub use super::rights::{Audited, DeniedTarget, Finding, Forbidden, UserTooFast};
+pub use super::rights::{AuditReason, AuditRecord, DeniedTarget, Forbidden, UserTooFast};
 use crate::base::ids::{
     Ballot, ChangeId, Epoch, Fence, NodeId, RecordNo, Seed, SessionId, Slot, SnapshotId, Tag,
     TraceId,
 };
 use crate::base::level::Level;
 use crate::base::time::ClusterTime;
-use crate::config::{Config, ConfigVersion, Membership, Right, Shared};
-use crate::machine::snapshot::Restore;
-use crate::machine::{self, Ended, Form, Machine, Used};
+use crate::config::{Config, ConfigVersion, Membership, Right, SharedConfig};
+use crate::machine::snapshot::SnapshotRestorer;
+use crate::machine::{self, EndedGrant, Machine, StateScope, ZoneUsage};
 use crate::protocol::answer::{Answer, Refusal};
-use crate::protocol::command::{Cause, Unheard};
+use crate::protocol::command::{Cause, UndeliveredGrant};
 use crate::protocol::key::Key;
 use crate::query::{
-    DryRun, EventPage, ItemView, LimitView, LockView, Page, PlaceView, QueueView, RowPage,
+    DryRun, EventPage, ItemView, LimitView, LockView, Page, PositionView, QueueView, RowPage,
     SessionContents, SessionPage, TicketPage, Verdict,
 };
-pub use crate::replica::leader::transfer::Why;
+pub use crate::replica::leader::transfer::TransferReason;
 use crate::replica::message::Message;
 use crate::replica::record::Record;
 use alloc::boxed::Box;
@@ -81,7 +81,7 @@ pub enum Output {
     /// Append a chunk to the snapshot under construction. The first chunk begins a new snapshot,
     /// and discards an unfinished one.
     ///
-    /// A snapshot that a peer sent is also restored while it is written: see [`Received`].
+    /// A snapshot that a peer sent is also restored while it is written: see [`SnapshotRestorePlan`].
     SnapshotChunk {
         /// The slot of the snapshot. Its hash is known only at the end.
         slot: Slot,
@@ -90,7 +90,7 @@ pub enum Output {
         /// The content of the chunk.
         bytes: Bytes,
         /// How to restore the snapshot. Set only with the first chunk of one that a peer sent.
-        received: Option<Received>,
+        received: Option<SnapshotRestorePlan>,
     },
     /// Discard the snapshot under construction, because it will not be completed.
     SnapshotAbandoned,
@@ -126,7 +126,7 @@ pub enum Output {
         index: u32,
     },
     /// Drop this machine, which is no longer used. This takes long, so it must not block the node.
-    Retire(Retired),
+    Retire(RetiredMachine),
     /// The shared configuration has changed. The transports send it to new peers and clients.
     Configured {
         /// The new configuration, as this server sees it.
@@ -137,14 +137,14 @@ pub enum Output {
     /// Stop this server at once, because going on could break a promise.
     Halt {
         /// The reason.
-        reason: Halt,
+        reason: HaltReason,
     },
 }
 
-/// How to restore a peer's snapshot while it is written: with a [`Restore`], which gets each chunk.
+/// How to restore a peer's snapshot while it is written: with a [`SnapshotRestorer`], which gets each chunk.
 /// A million locks take a second of processor time, so this must not block the node.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Received {
+pub struct SnapshotRestorePlan {
     /// The ID of the snapshot, according to the peer.
     pub id: SnapshotId,
     /// The limits of the machine.
@@ -152,28 +152,28 @@ pub struct Received {
     /// The seed of the machine's indexes.
     pub seed: Seed,
     /// Which parts of the state the machine keeps.
-    pub form: Form,
+    pub form: StateScope,
 }
 
-impl Received {
+impl SnapshotRestorePlan {
     /// Restores the machine from the chunks.
-    pub fn restore(&self) -> Restore {
-        Restore::new(self.id, self.limits, self.seed).in_form(self.form)
+    pub fn restore(&self) -> SnapshotRestorer {
+        SnapshotRestorer::new(self.id, self.limits, self.seed).in_form(self.form)
     }
 }
 
 /// A machine that was replaced by another one.
 #[derive(Debug)]
-pub struct Retired(Box<Machine>);
+pub struct RetiredMachine(Box<Machine>);
 
-impl Retired {
+impl RetiredMachine {
     pub(super) fn new(machine: Machine) -> Self {
         Self(Box::new(machine))
     }
 }
 
 /// Compares the last slot and the digest: equal logs give equal machines.
-impl PartialEq for Retired {
+impl PartialEq for RetiredMachine {
     fn eq(&self, other: &Self) -> bool {
         let log = |machine: &Machine| (machine.applied(), machine.digest());
         log(&self.0) == log(&other.0)
@@ -182,7 +182,7 @@ impl PartialEq for Retired {
 
 /// Why a server must stop.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
-pub enum Halt {
+pub enum HaltReason {
     /// Two different values were accepted for one slot and ballot. This is a bug, or a peer sent
     /// wrong data.
     #[error("slot {slot} was accepted twice under ballot {ballot} with different values")]
@@ -232,7 +232,7 @@ pub enum Halt {
 
 /// What a client tried to prove with a wrong token or secret.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Guessed {
+pub enum BadProofTarget {
     /// That it has this grant.
     Grant {
         /// One of its locks.
@@ -268,7 +268,7 @@ pub enum OperatorEvent {
     },
     /// A grant ended by an entry of this leader. Only the leader reports it, so it is reported
     /// once.
-    Ended(Ended),
+    Ended(EndedGrant),
     /// A new epoch begins at this server.
     Epoch {
         /// The voters of the epoch.
@@ -279,7 +279,7 @@ pub enum OperatorEvent {
         /// The server that is to lead.
         to: NodeId,
         /// The reason for the transfer.
-        why: Why,
+        why: TransferReason,
     },
     /// A leader transfer failed: no server is fit, or the chosen one did not take over in time.
     KeepsLeading {
@@ -315,12 +315,12 @@ pub enum OperatorEvent {
     /// and zone.
     WrongProof {
         /// What the client tried to prove. This is from the latest attempt.
-        of: Guessed,
+        of: BadProofTarget,
         /// How many attempts there were since the last report.
         times: u64,
     },
     /// A request for the audit log.
-    Audited(Box<Audited>),
+    Audited(Box<AuditRecord>),
     /// An operator took a grant from its holder, which may not know it yet.
     Forced {
         /// Its locks.
@@ -386,20 +386,20 @@ pub enum Reply {
         /// To be reported with [`Admin::Unheard`] if the client does not get this answer.
         ///
         /// [`Admin::Unheard`]: super::input::Admin::Unheard
-        unheard: Option<Unheard>,
+        unheard: Option<UndeliveredGrant>,
     },
     /// The session's secret is correct.
     Resumed,
     /// The configuration that all servers share.
     Config {
         /// The configuration.
-        shared: Shared,
+        shared: SharedConfig,
         /// The slot at which this is true.
         slot: Slot,
         /// The leader's agreed time when it was asked.
         stamp: ClusterTime,
         /// How much of its quota each zone uses, ordered by the zones' IDs.
-        used: Vec<Used>,
+        used: Vec<ZoneUsage>,
     },
     /// A durable snapshot for a backup.
     Snapshot {
@@ -486,7 +486,7 @@ pub enum Reply {
     /// The position of a waiting claim.
     Position {
         /// The position. None if the claim no longer waits.
-        place: Option<PlaceView>,
+        place: Option<PositionView>,
         /// The slot at which this is true.
         slot: Slot,
         /// The leader's agreed time when it was asked.

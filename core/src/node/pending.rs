@@ -2,24 +2,24 @@
 //! callers wait.
 
 use super::output::Failure;
-use super::{Node, Queues};
+use super::{Node, QueueLimits};
 use crate::base::ids::{Boot, NodeId, Tag, TicketId, ZoneId};
 use crate::base::limits::{COMMAND_ID_WINDOW, DISMISSALS_MAX, FORWARD_RETRY, REQUEST_PATIENCE};
 use crate::base::time::{ClusterTime, HostTime};
 use crate::collections::counted_map::CountedMap;
 use crate::collections::fair_queue::Lane;
 use crate::collections::sequence_map::SequenceMap;
-use crate::protocol::command::{Client, Command, CommandId, Operation};
+use crate::protocol::command::{Command, CommandId, Operation, RetryIdentity};
 use crate::protocol::log_codec;
-use crate::replica::message::{Proposal, Refused};
+use crate::replica::message::{Proposal, ProposalRefusal};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use bytes::Bytes;
 use client_index::ClientIndex;
 use core::ops::Bound;
 use core::time::Duration;
-use departures::Departures;
-use occupancy::Occupancy;
+use departures::DepartureReports;
+use occupancy::LaneOccupancy;
 use tag_index::TagIndex;
 
 pub(super) use proposed_command::{ProposedCommand, ReplyTo, comes_back};
@@ -40,7 +40,7 @@ const FORGET_EVERY: Duration = Duration::from_secs(1);
 
 /// Which commands are proposed again.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-enum Retry {
+enum RetryScope {
     /// All commands, because the leader is new.
     All,
     /// Commands that have had no answer for a while.
@@ -61,8 +61,8 @@ pub(super) struct PendingCommands {
     left: CountedMap<u64, ProposedCommand>,
     by_tag: TagIndex,
     clients: ClientIndex,
-    departures: Departures,
-    occupancy: Occupancy,
+    departures: DepartureReports,
+    occupancy: LaneOccupancy,
     tickets: CountedMap<TicketId, TicketWaiters>,
     tickets_by_tag: BTreeMap<Tag, TicketId>,
     /// The rights of the waiting callers from here on must be checked again.
@@ -72,7 +72,7 @@ pub(super) struct PendingCommands {
     /// Tickets of callers that disconnected and hold nothing. The end of each ticket is on its way
     /// to the log, but a confirm of this server may come first. Each has the client, to recognize a
     /// retry of its request.
-    abandoned: BTreeMap<TicketId, (ZoneId, Client)>,
+    abandoned: BTreeMap<TicketId, (ZoneId, RetryIdentity)>,
     /// When the latest answered command was sent. Messages mostly arrive in order, so an older
     /// command without an answer was probably lost.
     answered: HostTime,
@@ -107,7 +107,7 @@ impl PendingCommands {
         !self.by_tag.is_empty()
     }
 
-    pub(super) fn has_room(&self, lane: Lane, operation: &Operation, queues: &Queues) -> bool {
+    pub(super) fn has_room(&self, lane: Lane, operation: &Operation, queues: &QueueLimits) -> bool {
         self.occupancy.has_room(lane, operation, queues)
     }
 
@@ -235,13 +235,13 @@ impl PendingCommands {
     }
 
     /// Remembers that a ticket has no caller here that could get a grant.
-    pub(super) fn abandon(&mut self, (zone, ticket): (ZoneId, TicketId), client: Client) {
+    pub(super) fn abandon(&mut self, (zone, ticket): (ZoneId, TicketId), client: RetryIdentity) {
         self.abandoned.insert(ticket, (zone, client));
     }
 
     /// The client of an ended ticket, if its callers disconnected and hold nothing. Returns it
     /// once.
-    pub(super) fn was_abandoned(&mut self, ticket: TicketId) -> Option<Client> {
+    pub(super) fn was_abandoned(&mut self, ticket: TicketId) -> Option<RetryIdentity> {
         self.abandoned.remove(&ticket).map(|(_, client)| client)
     }
 
@@ -355,7 +355,7 @@ impl PendingCommands {
         if waiters != self.tickets_by_tag.len() {
             return Err("a ticket's waiter is not in the index");
         }
-        let mut counted = Occupancy::default();
+        let mut counted = LaneOccupancy::default();
         for waiting in self.commands.values() {
             counted.add_command(&waiting.caller);
         }
@@ -372,16 +372,16 @@ impl PendingCommands {
     }
 
     /// The commands to be proposed again.
-    fn again(&mut self, now: HostTime, which: Retry) -> Vec<Proposal> {
+    fn again(&mut self, now: HostTime, which: RetryScope) -> Vec<Proposal> {
         let (mut proposals, answered) = (Vec::new(), self.answered);
         for (seq, waiting) in self.commands.iter_mut() {
-            let is_due = which == Retry::All || now >= waiting.retry_at(answered);
+            let is_due = which == RetryScope::All || now >= waiting.retry_at(answered);
             if !is_due {
                 continue;
             }
             waiting.sent_at = now;
             let is_with_the_leader = waiting.sends > 0 && waiting.refused.is_none();
-            if which == Retry::Lost && is_with_the_leader {
+            if which == RetryScope::Lost && is_with_the_leader {
                 continue;
             }
             waiting.sends = waiting.sends.saturating_add(1);
@@ -454,11 +454,16 @@ impl PendingCommands {
     }
 
     /// The leader refused these commands before it appended them. Returns the callers to answer.
-    fn refuse(&mut self, numbers: &[u64], reason: Refused, now: HostTime) -> Vec<(Tag, Failure)> {
+    fn refuse(
+        &mut self,
+        numbers: &[u64],
+        reason: ProposalRefusal,
+        now: HostTime,
+    ) -> Vec<(Tag, Failure)> {
         let failure = match reason {
-            Refused::Busy => Some(Failure::Busy),
-            Refused::DiskFull => Some(Failure::DiskFull),
-            Refused::NotLeader => None,
+            ProposalRefusal::Busy => Some(Failure::Busy),
+            ProposalRefusal::DiskFull => Some(Failure::DiskFull),
+            ProposalRefusal::NotLeader => None,
         };
         let mut failed = Vec::new();
         for number in numbers {
@@ -479,7 +484,7 @@ impl PendingCommands {
                 }
             }
         }
-        if reason == Refused::NotLeader {
+        if reason == ProposalRefusal::NotLeader {
             self.plan(now);
         }
         failed
@@ -487,7 +492,7 @@ impl PendingCommands {
 }
 
 impl Node {
-    pub(super) fn refused(&mut self, numbers: &[u64], reason: Refused) {
+    pub(super) fn refused(&mut self, numbers: &[u64], reason: ProposalRefusal) {
         for (tag, failure) in self.pending.refuse(numbers, reason, self.now) {
             self.fail(tag, failure);
         }
@@ -496,7 +501,7 @@ impl Node {
     /// Proposes again what an earlier leader may have lost. The machine recognizes a command by its
     /// `command_id`, and does it only once.
     pub(super) fn new_leader(&mut self) {
-        let again = self.pending.again(self.now, Retry::All);
+        let again = self.pending.again(self.now, RetryScope::All);
         self.propose_again(again);
         self.report_departures(DISMISSALS_MAX);
         self.reads.restart();
@@ -565,9 +570,9 @@ impl Node {
         // A leader already has its own proposals in its queue or in its log. The exceptions are
         // those for which its queue had no room, and those that came while it heard no majority.
         let which = if self.replica.leads() {
-            Retry::Lost
+            RetryScope::Lost
         } else {
-            Retry::Due
+            RetryScope::Due
         };
         let again = self.pending.again(self.now, which);
         self.propose_again(again);

@@ -13,7 +13,7 @@ use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::collections::btree_map::Entry;
 use alloc::vec::Vec;
-use backlog::Backlog;
+use backlog::QueryBacklog;
 use core::time::Duration;
 
 mod answers;
@@ -23,7 +23,7 @@ mod round_robin;
 
 #[derive(Debug)]
 struct PendingQuery {
-    question: Question,
+    question: DeferredRead,
     born: HostTime,
     /// Tells it from an earlier query with the same tag, whose batch must not answer it.
     number: u64,
@@ -32,7 +32,7 @@ struct PendingQuery {
 /// What is answered once this server is up to date.
 #[derive(Debug)]
 #[expect(clippy::large_enum_variant, reason = "nearly all are queries")]
-enum Question {
+enum DeferredRead {
     Query((Identity, ZoneId), Query),
     /// Whether the ticket, session or fence in this request exists.
     Number(Box<Request>),
@@ -42,7 +42,7 @@ enum Question {
 
 /// Queries that share one request to the leader.
 #[derive(Debug)]
-struct Batch {
+struct ReadBatch {
     /// The tags and numbers of the queries. Some of their callers may have gone.
     asked: Vec<(Tag, u64)>,
     sent_at: HostTime,
@@ -51,7 +51,7 @@ struct Batch {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Reads {
+pub(super) struct PendingReads {
     /// The number of the last batch. Each start has numbers of its own (see
     /// [`Boot::first_query_number`]), so that an answer to a batch of an earlier start never matches
     /// (etcd #21399).
@@ -61,20 +61,20 @@ pub(super) struct Reads {
     fresh: Vec<(Tag, u64)>,
     /// The number of the last query.
     last: u64,
-    batches: BTreeMap<u64, Batch>,
+    batches: BTreeMap<u64, ReadBatch>,
     /// How long to wait for the leader before this server asks again. It is twice the leader's last
     /// response time, and doubles when no answer comes. The leader may be far away, and an answer
     /// to an earlier attempt no longer counts.
     patience: Duration,
     check_at: Option<HostTime>,
-    backlog: Backlog,
+    backlog: QueryBacklog,
     /// The work that queries have counted themselves, in all rounds.
     work: u64,
     /// When to continue with the backlog.
     resume_at: Option<HostTime>,
 }
 
-impl Reads {
+impl PendingReads {
     pub(super) fn new(boot: Boot) -> Self {
         Self {
             nonce: boot.first_query_number(),
@@ -99,10 +99,10 @@ impl Reads {
     }
 
     pub(super) fn ask(&mut self, tag: Tag, by: (Identity, ZoneId), query: Query, born: HostTime) {
-        self.add(tag, Question::Query(by, query), born);
+        self.add(tag, DeferredRead::Query(by, query), born);
     }
 
-    fn add(&mut self, tag: Tag, question: Question, born: HostTime) {
+    fn add(&mut self, tag: Tag, question: DeferredRead, born: HostTime) {
         self.check_at = self.check_at.or(Some(born.plus(FORWARD_RETRY)));
         self.last += 1;
         let number = self.last;
@@ -122,7 +122,7 @@ impl Reads {
 
     /// Repeats all unanswered queries under a new nonce, because the leader has changed.
     pub(super) fn restart(&mut self) {
-        let is_unanswered = |batch: &Batch| batch.at.is_none();
+        let is_unanswered = |batch: &ReadBatch| batch.at.is_none();
         self.take_back(is_unanswered);
     }
 
@@ -153,14 +153,15 @@ impl Reads {
     /// again.
     fn take_overdue(&mut self, now: HostTime) {
         let patience = self.patience;
-        let is_overdue = |batch: &Batch| batch.at.is_none() && now.since(batch.sent_at) >= patience;
+        let is_overdue =
+            |batch: &ReadBatch| batch.at.is_none() && now.since(batch.sent_at) >= patience;
         if self.batches.values().any(is_overdue) {
             self.patience = REQUEST_PATIENCE.min(patience * 2);
             self.take_back(is_overdue);
         }
     }
 
-    fn take_back(&mut self, which: impl Fn(&Batch) -> bool) {
+    fn take_back(&mut self, which: impl Fn(&ReadBatch) -> bool) {
         for (_, batch) in self.batches.extract_if(.., |_, batch| which(batch)) {
             self.fresh.extend(batch.asked);
         }
@@ -174,15 +175,15 @@ impl Reads {
 impl Node {
     /// Answers a request with a number that this server does not know, when it is up to date.
     pub(super) fn catch_up(&mut self, tag: Tag, request: Box<Request>) {
-        self.wait_until_current(tag, Question::Number(request));
+        self.wait_until_current(tag, DeferredRead::Number(request));
     }
 
     /// Handles a request as a new one, when this server is up to date.
     pub(super) fn repeat_when_current(&mut self, tag: Tag, request: Box<Request>) {
-        self.wait_until_current(tag, Question::Early(request));
+        self.wait_until_current(tag, DeferredRead::Early(request));
     }
 
-    fn wait_until_current(&mut self, tag: Tag, question: Question) {
+    fn wait_until_current(&mut self, tag: Tag, question: DeferredRead) {
         if let Err(why) = self.check_leader() {
             return self.fail(tag, why);
         }
@@ -199,7 +200,7 @@ impl Node {
         }
         self.reads.nonce += 1;
         let asked = core::mem::take(&mut self.reads.fresh);
-        let batch = Batch {
+        let batch = ReadBatch {
             asked,
             sent_at: self.now,
             at: None,
@@ -210,7 +211,7 @@ impl Node {
 
     pub(super) fn answer_reads(&mut self) {
         let applied = self.machine.applied();
-        let is_ready = |batch: &Batch| batch.at.is_some_and(|(slot, _)| slot <= applied);
+        let is_ready = |batch: &ReadBatch| batch.at.is_some_and(|(slot, _)| slot <= applied);
         let ready = self
             .reads
             .batches
@@ -225,9 +226,13 @@ impl Node {
                     continue;
                 }
                 match asked.remove().question {
-                    Question::Query(by, query) => self.reply_to(tag, (&by.0, by.1), query, stamp),
-                    Question::Number(asked) => self.reply(tag, self.answer_unknown_number(&asked)),
-                    Question::Early(request) => self.request(tag, request),
+                    DeferredRead::Query(by, query) => {
+                        self.reply_to(tag, (&by.0, by.1), query, stamp)
+                    }
+                    DeferredRead::Number(asked) => {
+                        self.reply(tag, self.answer_unknown_number(&asked))
+                    }
+                    DeferredRead::Early(request) => self.request(tag, request),
                 }
             }
         }

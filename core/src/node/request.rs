@@ -2,18 +2,18 @@
 //! answers.
 
 use super::Node;
-use super::input::{Admin, Ask, Convert, Proof, Query, Request, Watch, said};
-use super::output::{Failure, Guessed, OperatorEvent, Reply};
+use super::input::{Admin, ClientRequest, Convert, Proof, Query, Request, Watch, said};
+use super::output::{BadProofTarget, Failure, OperatorEvent, Reply};
 use super::pending::{ProposedCommand, ReplyTo};
-use super::rights::Rate;
+use super::rights::RateLimit;
 use crate::base::ids::{Tag, TraceId, ZoneId};
 use crate::base::level::Level;
 use crate::base::limits::REQUEST_PATIENCE;
 use crate::base::time::{ClusterTime, HostTime};
-use crate::base::token::Act;
+use crate::base::token::SignedAction;
 use crate::collections::fair_queue::Lane;
 use crate::config::{Identity, Principal};
-use crate::protocol::command::{self, Client, Command, Operation, Validity};
+use crate::protocol::command::{self, Command, Operation, RetryIdentity, Validity};
 use crate::protocol::log_codec;
 use crate::protocol::schema::schema;
 use crate::protocol::session_name::canonical;
@@ -37,7 +37,7 @@ impl Node {
         let before = self.out.len();
         match (self.accept(tag, request), copy) {
             (Ok(()), _) => {}
-            (Err(Stop::Failed(Failure::NoQuorum)), Some(mut request)) => {
+            (Err(RejectReason::Failed(Failure::NoQuorum)), Some(mut request)) => {
                 self.out.truncate(before); // the audit log gets the second attempt
                 request.timing.arrived = Some(self.arrival(&request));
                 self.repeat_when_current(tag, request);
@@ -52,7 +52,7 @@ impl Node {
         self.config.quorum() == 1 && self.machine.applied() <= self.readiness.begun_at()
     }
 
-    fn accept(&mut self, tag: Tag, request: Box<Request>) -> Result<(), Stop> {
+    fn accept(&mut self, tag: Tag, request: Box<Request>) -> Result<(), RejectReason> {
         self.check_arrival(&request)?;
         let deadline = self.deadline(&request);
         let user = if deadline == Deadline::MISSED {
@@ -67,7 +67,7 @@ impl Node {
         if request.is_signed_wrongly() {
             return Err(Failure::BadProof.into());
         }
-        if let Ask::Explain { ask, is_stale } = request.ask {
+        if let ClientRequest::Explain { ask, is_stale } = request.ask {
             let ask = *ask;
             self.explain(tag, (Request { ask, ..*request }, user), is_stale)
         } else {
@@ -76,7 +76,7 @@ impl Node {
     }
 
     /// Checks the rights of a request, but writes only a refusal to the audit log.
-    fn authorize_unlogged(&mut self, request: &Request) -> Result<Bytes, Stop> {
+    fn authorize_unlogged(&mut self, request: &Request) -> Result<Bytes, RejectReason> {
         let before = self.out.len();
         let user = self.authorize(request)?;
         self.out.truncate(before);
@@ -84,13 +84,13 @@ impl Node {
     }
 
     /// Answers a request that is not proposed.
-    fn stop(&mut self, tag: Tag, zone: ZoneId, stop: Stop) {
+    fn stop(&mut self, tag: Tag, zone: ZoneId, stop: RejectReason) {
         let reply = match stop {
-            Stop::Failed(failure) => Reply::Failed(failure),
-            Stop::Said(reply) => *reply,
-            Stop::UnknownNumber(request) => return self.catch_up(tag, request),
-            Stop::Unchecked(request) => return self.await_check(tag, request),
-            Stop::Wrong(of) => {
+            RejectReason::Failed(failure) => Reply::Failed(failure),
+            RejectReason::Said(reply) => *reply,
+            RejectReason::UnknownNumber(request) => return self.catch_up(tag, request),
+            RejectReason::Unchecked(request) => return self.await_check(tag, request),
+            RejectReason::Wrong(of) => {
                 self.note_wrong(zone, of);
                 Reply::Failed(Failure::BadProof)
             }
@@ -103,11 +103,11 @@ impl Node {
         tag: Tag,
         (request, user): (Box<Request>, Bytes),
         deadline: Deadline,
-    ) -> Result<(), Stop> {
+    ) -> Result<(), RejectReason> {
         let (arrived, lane) = (self.arrival(&request), request.lane());
         let Request { zone, ask, .. } = &*request;
         let zone = *zone;
-        if let Ask::Admin(Admin::HandOver { to }) = ask {
+        if let ClientRequest::Admin(Admin::HandOver { to }) = ask {
             self.replica.on_hand_over(self.now, *to, &mut self.effects);
         }
         let rates = if deadline == Deadline::MISSED {
@@ -120,7 +120,7 @@ impl Node {
         let by = (&identity, zone);
         let to_check = request.depends_on_rights().then(|| request.clone());
         match self.plan(by, request.ask)? {
-            Handling::Propose(operation) => {
+            RequestPlan::Propose(operation) => {
                 let caller = ReplyTo {
                     tag: Some(tag),
                     zone,
@@ -137,10 +137,10 @@ impl Node {
                 };
                 self.propose(caller, user, (operation, rates), arrived)?;
             }
-            Handling::Read(query) => self.read(tag, by, query)?,
-            Handling::Look(query) => self.reply_to(tag, by, query, self.machine.stamp()),
-            Handling::Watch(watch) => self.begin_watch(tag, by, watch)?,
-            Handling::Say(reply) => self.reply(tag, reply),
+            RequestPlan::Read(query) => self.read(tag, by, query)?,
+            RequestPlan::Look(query) => self.reply_to(tag, by, query, self.machine.stamp()),
+            RequestPlan::Watch(watch) => self.begin_watch(tag, by, watch)?,
+            RequestPlan::Say(reply) => self.reply(tag, reply),
         }
         Ok(())
     }
@@ -151,11 +151,11 @@ impl Node {
         tag: Tag,
         (request, user): (Request, Bytes),
         is_stale: bool,
-    ) -> Result<(), Stop> {
+    ) -> Result<(), RejectReason> {
         let zone = request.zone;
         let identity = request.identity();
         let by = (&identity, zone);
-        let Handling::Propose(operation) = self.plan(by, request.ask)? else {
+        let RequestPlan::Propose(operation) = self.plan(by, request.ask)? else {
             return Err(Failure::Invalid(NOT_EXPLAINED).into());
         };
         let client = client_of(&user, request.client);
@@ -174,7 +174,7 @@ impl Node {
     fn command(
         &self,
         zone: ZoneId,
-        (principal, client): (Bytes, Client),
+        (principal, client): (Bytes, RetryIdentity),
         operation: Operation,
     ) -> Result<Command, Failure> {
         let command = Command {
@@ -194,9 +194,9 @@ impl Node {
     pub(super) fn plan(
         &self,
         (identity, zone): (&Identity, ZoneId),
-        mut ask: Ask,
-    ) -> Result<Handling, Stop> {
-        if let Ask::OpenSession { identifier, .. } = &mut ask {
+        mut ask: ClientRequest,
+    ) -> Result<RequestPlan, RejectReason> {
+        if let ClientRequest::OpenSession { identifier, .. } = &mut ask {
             *identifier = canonical(identifier);
         }
         self.check_ready(&ask)?;
@@ -204,65 +204,69 @@ impl Node {
             self.check_proof(zone, proof, act)?;
         }
         let operation = schema!(to_operation [match ask] {
-            Ask::Acquire(acquire) => Operation::Acquire(acquire),
-            Ask::Convert(convert) => {
+            ClientRequest::Acquire(acquire) => Operation::Acquire(acquire),
+            ClientRequest::Convert(convert) => {
                 let said = convert.bound.is_some().then(|| convert.said());
-                let act = Act::Convert(said.as_deref().unwrap_or_default());
+                let act = SignedAction::Convert(said.as_deref().unwrap_or_default());
                 self.check_proof(zone, &convert.proof(), act)?;
                 let Convert { fence, parts, wait_ms, .. } = convert;
                 Operation::Convert(command::Convert { fence, parts, wait_ms })
             }
-            Ask::ReportFailure { proof: Proof { key, fence, .. }, exit_status, reason } => {
+            ClientRequest::ReportFailure { proof: Proof { key, fence, .. }, exit_status, reason } => {
                 match self.machine.level() >= Level::SENDER_TIME {
                     true => Operation::ReportFailure { key, fence, exit_status, reason },
                     false => Operation::FailAttempt { key, fence },
                 }
             }
-            Ask::Force(force) => Operation::Force(force),
-            Ask::Kill(kill) => Operation::Kill(kill),
-            Ask::Write { write, proof } => {
+            ClientRequest::Force(force) => Operation::Force(force),
+            ClientRequest::Kill(kill) => Operation::Kill(kill),
+            ClientRequest::Write { write, proof } => {
                 if let Some(proof) = &proof {
                     let said = proof.bound.is_some().then(|| said(&write));
-                    self.check_proof(zone, proof, Act::Write(said.as_deref().unwrap_or_default()))?;
+                    self.check_proof(zone, proof, SignedAction::Write(said.as_deref().unwrap_or_default()))?;
                 }
                 let fence = proof.map(|proof| proof.fence);
                 Operation::Write(command::Write { fence, ..*write })
             }
-            Ask::Admin(Admin::Configure(configure)) => Operation::Configure(configure),
-            Ask::Admin(Admin::Unheard(unheard)) => Operation::Unheard(unheard),
-            Ask::Resume { session, secret } => {
+            ClientRequest::Admin(Admin::Configure(configure)) => Operation::Configure(configure),
+            ClientRequest::Admin(Admin::Unheard(unheard)) => Operation::Unheard(unheard),
+            ClientRequest::Resume { session, secret } => {
                 let is_right = self.proofs.is_session(zone, session, &secret);
-                let resumed = is_right.then_some(Handling::Say(Reply::Resumed));
-                return resumed.ok_or(Stop::Wrong(Guessed::Session(session)));
+                let resumed = is_right.then_some(RequestPlan::Say(Reply::Resumed));
+                return resumed.ok_or(RejectReason::Wrong(BadProofTarget::Session(session)));
             }
-            Ask::Read(query) => return Ok(Handling::Read(query)),
-            Ask::Watch(watch) => return Ok(Handling::Watch(watch)),
-            Ask::Explain { .. } => return Err(Failure::Invalid(NOT_EXPLAINED).into()),
-            Ask::Stale(query) => return Ok(Handling::Look(query)),
-            Ask::Servers | Ask::Admin(Admin::HandOver { .. }) => {
-                return Ok(Handling::Say(self.servers()));
+            ClientRequest::Read(query) => return Ok(RequestPlan::Read(query)),
+            ClientRequest::Watch(watch) => return Ok(RequestPlan::Watch(watch)),
+            ClientRequest::Explain { .. } => return Err(Failure::Invalid(NOT_EXPLAINED).into()),
+            ClientRequest::Stale(query) => return Ok(RequestPlan::Look(query)),
+            ClientRequest::Servers | ClientRequest::Admin(Admin::HandOver { .. }) => {
+                return Ok(RequestPlan::Say(self.servers()));
             }
-            Ask::Me => return Ok(Handling::Say(self.whoami(identity))),
-            Ask::Elsewhere { ask, .. } => return self.plan_elsewhere(identity, ask.inner()),
+            ClientRequest::Me => return Ok(RequestPlan::Say(self.whoami(identity))),
+            ClientRequest::Elsewhere { ask, .. } => return self.plan_elsewhere(identity, ask.inner()),
         });
         self.check_level(operation.since())?;
-        Ok(Handling::Propose(operation))
+        Ok(RequestPlan::Propose(operation))
     }
 
     /// The answer to a request for a zone that does not exist. A request that needs no rule gets
     /// the same answer as in an existing zone.
-    fn plan_elsewhere(&self, identity: &Identity, ask: &Ask) -> Result<Handling, Stop> {
+    fn plan_elsewhere(
+        &self,
+        identity: &Identity,
+        ask: &ClientRequest,
+    ) -> Result<RequestPlan, RejectReason> {
         let is_proof = ask.gives_back().is_some()
             || matches!(
                 ask,
-                Ask::Resume { .. }
-                    | Ask::CloseSession { .. }
-                    | Ask::Read(Query::SessionContents { .. })
+                ClientRequest::Resume { .. }
+                    | ClientRequest::CloseSession { .. }
+                    | ClientRequest::Read(Query::SessionContents { .. })
             );
-        if *ask == Ask::Me {
-            Ok(Handling::Say(self.whoami(identity)))
-        } else if *ask == Ask::Servers {
-            Ok(Handling::Say(self.servers()))
+        if *ask == ClientRequest::Me {
+            Ok(RequestPlan::Say(self.whoami(identity)))
+        } else if *ask == ClientRequest::Servers {
+            Ok(RequestPlan::Say(self.servers()))
         } else if is_proof {
             Err(Failure::BadProof.into())
         } else {
@@ -272,7 +276,7 @@ impl Node {
 
     /// Whether this server accepts such a request at the moment, as far as it can tell without
     /// looking at locks.
-    fn check_ready(&self, ask: &Ask) -> Result<(), Failure> {
+    fn check_ready(&self, ask: &ClientRequest) -> Result<(), Failure> {
         if let Some(why) = self.not_ready()
             && why.refuses(ask)
         {
@@ -284,17 +288,22 @@ impl Node {
         Ok(())
     }
 
-    fn check_proof(&self, zone: ZoneId, proof: &Proof, act: Act<'_>) -> Result<(), Stop> {
+    fn check_proof(
+        &self,
+        zone: ZoneId,
+        proof: &Proof,
+        act: SignedAction<'_>,
+    ) -> Result<(), RejectReason> {
         if self.proofs.is_right(zone, proof, act) {
             Ok(())
         } else {
             let (key, fence) = (proof.key.clone(), proof.fence);
-            Err(Stop::Wrong(Guessed::Grant { key, fence }))
+            Err(RejectReason::Wrong(BadProofTarget::Grant { key, fence }))
         }
     }
 
     /// Reports a wrong proof to the operator. Further ones are reported at most once per second.
-    pub(super) fn note_wrong(&mut self, zone: ZoneId, of: Guessed) {
+    pub(super) fn note_wrong(&mut self, zone: ZoneId, of: BadProofTarget) {
         if let Some(times) = self.wrong_proofs.raise(zone, self.now) {
             self.report(OperatorEvent::WrongProof { of, times });
         }
@@ -314,7 +323,7 @@ impl Node {
         &mut self,
         caller: ReplyTo,
         user: Bytes,
-        (operation, rates): (Operation, Vec<Rate>),
+        (operation, rates): (Operation, Vec<RateLimit>),
         arrived: HostTime,
     ) -> Result<(), Failure> {
         self.check_leader()?;
@@ -377,7 +386,7 @@ impl Node {
     }
 
     /// Checks a request as if it were new, but writes only a refusal to the audit log.
-    fn check_again(&mut self, request: &Request) -> Result<(), Stop> {
+    fn check_again(&mut self, request: &Request) -> Result<(), RejectReason> {
         self.authorize_unlogged(request)?;
         // `authorize` passes what `plan` refuses.
         let by = (&request.identity(), request.zone);
@@ -391,7 +400,7 @@ impl Node {
         let command = Command {
             zone,
             principal: Bytes::new(),
-            client: Client::None,
+            client: RetryIdentity::None,
             command_id,
             validity: Validity::ALWAYS,
             operation,
@@ -400,7 +409,7 @@ impl Node {
             tag: None,
             zone,
             lane: Lane::new(zone, false),
-            client: Client::None,
+            client: RetryIdentity::None,
             identity: Identity {
                 principal: Principal::Itself,
                 on_behalf_of: None,
@@ -434,7 +443,7 @@ impl Node {
 }
 
 /// Why a request is not proposed.
-pub(super) enum Stop {
+pub(super) enum RejectReason {
     Failed(Failure),
     /// The answer is known already.
     Said(Box<Reply>),
@@ -443,24 +452,24 @@ pub(super) enum Stop {
     /// The request needs rights for many locks of a session, which are checked in later rounds.
     Unchecked(Box<Request>),
     /// The proof that the caller showed is wrong.
-    Wrong(Guessed),
+    Wrong(BadProofTarget),
 }
 
 /// The client as the log knows it. The request keys of different users never collide.
-fn client_of(user: &[u8], client: Client) -> Client {
+fn client_of(user: &[u8], client: RetryIdentity) -> RetryIdentity {
     match client {
-        Client::Key(id) if !user.is_empty() => Client::Key(id.of_user(user)),
-        Client::Key(_) | Client::Session { .. } | Client::None => client,
+        RetryIdentity::Key(id) if !user.is_empty() => RetryIdentity::Key(id.of_user(user)),
+        RetryIdentity::Key(_) | RetryIdentity::Session { .. } | RetryIdentity::None => client,
     }
 }
 
-impl From<Failure> for Stop {
+impl From<Failure> for RejectReason {
     fn from(failure: Failure) -> Self {
         Self::Failed(failure)
     }
 }
 
-pub(super) enum Handling {
+pub(super) enum RequestPlan {
     Propose(Operation),
     Read(Query),
     /// Answered from this server's own state.

@@ -9,15 +9,15 @@
 //! locks as for those that do not exist.
 
 use super::Node;
-use super::input::{Admin, Ask, Query, Request, Watched};
+use super::input::{Admin, ClientRequest, Query, Request, Watched};
 use super::output::{Failure, Reply};
-use super::request::Stop;
+use super::request::RejectReason;
 use crate::base::ids::ZoneId;
 use crate::config::{
-    Change, Enforcement, Identity, Principal, Reach, Unauthenticated, User, Verb, check_zone_name,
-    service_of,
+    Change, Enforcement, Identity, PermittedLocks, Principal, Unauthenticated, User, Verb,
+    check_zone_name, service_of,
 };
-use crate::machine::Found;
+use crate::machine::LockOwnerRef;
 use crate::protocol::answer::Refusal;
 use crate::protocol::key::Key;
 use crate::protocol::schema::schema;
@@ -27,9 +27,9 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use bytes::Bytes;
 
-pub use audit_log::{Audited, Finding};
+pub use audit_log::{AuditReason, AuditRecord};
 pub use forbidden::{DeniedTarget, Forbidden};
-pub(super) use rate_limit::Rate;
+pub(super) use rate_limit::RateLimit;
 pub use rate_limit::UserTooFast;
 pub(super) use session_checks::CheckedSessions;
 
@@ -54,7 +54,7 @@ enum RequiredRight<'a> {
     Locks {
         verb: Verb,
         named: Vec<&'a Key>,
-        found: Vec<Found>,
+        found: Vec<LockOwnerRef>,
     },
     /// A rule for all locks of all zones.
     Everything(Verb),
@@ -76,7 +76,7 @@ fn locks<'a>(verb: Verb, named: impl IntoIterator<Item = &'a Key>) -> RequiredRi
 fn with<'a>(
     verb: Verb,
     named: impl IntoIterator<Item = &'a Key>,
-    found: impl IntoIterator<Item = Found>,
+    found: impl IntoIterator<Item = LockOwnerRef>,
 ) -> RequiredRight<'a> {
     RequiredRight::Locks {
         verb,
@@ -85,26 +85,26 @@ fn with<'a>(
     }
 }
 
-fn need(ask: &Ask) -> RequiredRight<'_> {
+fn need(ask: &ClientRequest) -> RequiredRight<'_> {
     schema!(needs [match ask] {
-        Ask::Acquire(acquire) => locks(Verb::Lock, acquire.parts.iter().map(|part| &part.key)),
-        Ask::Convert(convert) => {
+        ClientRequest::Acquire(acquire) => locks(Verb::Lock, acquire.parts.iter().map(|part| &part.key)),
+        ClientRequest::Convert(convert) => {
             let keys = convert.parts.iter().map(|part| &part.key);
-            with(Verb::Lock, keys, [Found::Grant(convert.fence)])
+            with(Verb::Lock, keys, [LockOwnerRef::Grant(convert.fence)])
         }
-        Ask::Write { write, .. } => locks(Verb::Lock, [&write.key]),
-        Ask::Force(force) => with(Verb::Force, [&force.key], [Found::Grant(force.fence)]),
-        Ask::Kill(kill) => with(Verb::Force, [], [Found::Session(kill.session)]),
-        Ask::Admin(Admin::Configure(configure)) => need_of_change(&configure.change),
-        Ask::Admin(Admin::HandOver { .. } | Admin::Unheard(_)) => {
+        ClientRequest::Write { write, .. } => locks(Verb::Lock, [&write.key]),
+        ClientRequest::Force(force) => with(Verb::Force, [&force.key], [LockOwnerRef::Grant(force.fence)]),
+        ClientRequest::Kill(kill) => with(Verb::Force, [], [LockOwnerRef::Session(kill.session)]),
+        ClientRequest::Admin(Admin::Configure(configure)) => need_of_change(&configure.change),
+        ClientRequest::Admin(Admin::HandOver { .. } | Admin::Unheard(_)) => {
             RequiredRight::Everything(Verb::Admin)
         }
-        Ask::Read(query) | Ask::Stale(query) => right_for_query(query),
-        Ask::Watch(watch) => need_of_watch(&watch.what),
-        Ask::Explain { ask, .. } | Ask::Elsewhere { ask, .. } => need(ask),
-        Ask::ReportFailure { .. } => RequiredRight::Identity,
+        ClientRequest::Read(query) | ClientRequest::Stale(query) => right_for_query(query),
+        ClientRequest::Watch(watch) => need_of_watch(&watch.what),
+        ClientRequest::Explain { ask, .. } | ClientRequest::Elsewhere { ask, .. } => need(ask),
+        ClientRequest::ReportFailure { .. } => RequiredRight::Identity,
         // A session is proved by its secret.
-        Ask::Resume { .. } | Ask::Servers | Ask::Me => RequiredRight::Identity,
+        ClientRequest::Resume { .. } | ClientRequest::Servers | ClientRequest::Me => RequiredRight::Identity,
     })
 }
 
@@ -115,7 +115,7 @@ fn right_for_query(query: &Query) -> RequiredRight<'_> {
         Query::Inspect { key } => locks(Verb::Read, [key]),
         Query::Verify(verify) => locks(Verb::Read, [&verify.key]),
         Query::Events(query) => need_of_scope(&query.of),
-        Query::Position { ticket } => with(Verb::Read, [], [Found::Ticket(*ticket)]),
+        Query::Position { ticket } => with(Verb::Read, [], [LockOwnerRef::Ticket(*ticket)]),
         Query::List(_) | Query::Sessions(_) | Query::Waiting(_) => locks(Verb::Read, []),
         Query::Limits(_) | Query::Items(_) | Query::Queues(_) => locks(Verb::Read, []),
         // Proved by the secret of the session.
@@ -128,7 +128,7 @@ fn right_for_query(query: &Query) -> RequiredRight<'_> {
 fn need_of_watch(what: &Watched) -> RequiredRight<'_> {
     match what {
         Watched::Locks(query) => need_of_scope(&query.of),
-        Watched::Position { ticket, .. } => with(Verb::Read, [], [Found::Ticket(*ticket)]),
+        Watched::Position { ticket, .. } => with(Verb::Read, [], [LockOwnerRef::Ticket(*ticket)]),
     }
 }
 
@@ -168,8 +168,11 @@ const fn need_of_change(change: &Change) -> RequiredRight<'_> {
 
 /// The user whose rights decide about a request. What keeps a lock needs only the right of the
 /// service, also if that has limits: a limit refuses new claims and ends no lock.
-fn decided_as<'a>(user: &'a str, ask: &Ask) -> &'a str {
-    let keeps = matches!(ask.inner(), Ask::Renew { .. } | Ask::KeepAlive { .. });
+fn decided_as<'a>(user: &'a str, ask: &ClientRequest) -> &'a str {
+    let keeps = matches!(
+        ask.inner(),
+        ClientRequest::Renew { .. } | ClientRequest::KeepAlive { .. }
+    );
     if keeps { service_of(user) } else { user }
 }
 
@@ -191,7 +194,7 @@ impl Request {
 
 /// Whether a trial without enforcement waives the rights for a request. Rights that were given, or the
 /// cluster's secret, outlast the trial, so these are always enforced.
-fn may_be_waived(ask: &Ask) -> bool {
+fn may_be_waived(ask: &ClientRequest) -> bool {
     matches!(
         need(ask),
         RequiredRight::Identity
@@ -202,11 +205,11 @@ fn may_be_waived(ask: &Ask) -> bool {
 
 impl Node {
     /// Returns the user's name for the log, or the answer that refuses the request.
-    pub(super) fn authorize(&mut self, request: &Request) -> Result<Bytes, Stop> {
+    pub(super) fn authorize(&mut self, request: &Request) -> Result<Bytes, RejectReason> {
         self.check_session(request)?;
         let is_of_users = request.is_of_users();
         let may_be_outdated = is_of_users && !self.knows_users();
-        let is_stale = matches!(request.ask, Ask::Stale(_));
+        let is_stale = matches!(request.ask, ClientRequest::Stale(_));
         if may_be_outdated && !is_stale && !self.knew_users() {
             return Err(Failure::NoQuorum.into());
         }
@@ -222,7 +225,7 @@ impl Node {
             Err(why) => {
                 // A client that sent no proof is not worth a line in the audit log.
                 if why != Unauthenticated::Nothing {
-                    self.report(audit_log::note(request, Finding::Unknown(why)));
+                    self.report(audit_log::note(request, AuditReason::Unknown(why)));
                 }
                 return Err(Failure::Unauthenticated(why).into());
             }
@@ -232,7 +235,8 @@ impl Node {
             return Err(Failure::Invalid(NO_SERVICE).into());
         }
         // No zone has such a name, and it must not get into messages.
-        if matches!(&request.ask, Ask::Elsewhere { zone, .. } if check_zone_name(zone).is_err()) {
+        if matches!(&request.ask, ClientRequest::Elsewhere { zone, .. } if check_zone_name(zone).is_err())
+        {
             return Err(Failure::NoSuchZone.into());
         }
         let (name, is_done) = match user {
@@ -251,7 +255,7 @@ impl Node {
         let zone = self.machine.shared().zones().get(&request.zone);
         let (finding, result) = match judged {
             Ok(()) if !is_done && self.may_come((&name, request.zone), &request.ask) => {
-                return Err(Stop::UnknownNumber(Box::new(request.clone())));
+                return Err(RejectReason::UnknownNumber(Box::new(request.clone())));
             }
             Ok(()) => {
                 let zone = zone.map_or("", |zone| &zone.name);
@@ -259,14 +263,17 @@ impl Node {
             }
             Err(no) if is_done => {
                 let is_told = enforcement == Enforcement::Warn;
-                (is_told.then_some(Finding::Waived(no.forbidden)), Ok(logged))
+                (
+                    is_told.then_some(AuditReason::Waived(no.forbidden)),
+                    Ok(logged),
+                )
             }
             // The right may be newer than this configuration.
             Err(_) if may_be_outdated && !is_stale => return Err(Failure::NoQuorum.into()),
             Err(no) => {
-                let finding = Finding::Refused(no.forbidden.clone());
+                let finding = AuditReason::Refused(no.forbidden.clone());
                 let said = match no.said {
-                    Some(reply) => Stop::Said(Box::new(reply)),
+                    Some(reply) => RejectReason::Said(Box::new(reply)),
                     None => Failure::Forbidden(Box::new(no.forbidden)).into(),
                 };
                 (Some(finding), Err(said))
@@ -297,10 +304,10 @@ impl Node {
         &self,
         (user, identity): (&str, &Identity),
         zone: ZoneId,
-        ask: &Ask,
+        ask: &ClientRequest,
     ) -> Result<(), Box<Denial>> {
         let shared = self.machine.shared();
-        let (zone, zone_name) = if let Ask::Elsewhere { zone, .. } = ask {
+        let (zone, zone_name) = if let ClientRequest::Elsewhere { zone, .. } = ask {
             // For a zone that does not exist, only rules for all zones count.
             (None, zone.clone())
         } else {
@@ -354,9 +361,9 @@ impl Node {
     fn beyond_reach(
         &self,
         (user, identity): (&str, &Identity),
-        (zone, reach): (ZoneId, &Reach<'_>),
-        found: Vec<Found>,
-        ask: &Ask,
+        (zone, reach): (ZoneId, &PermittedLocks<'_>),
+        found: Vec<LockOwnerRef>,
+        ask: &ClientRequest,
     ) -> Option<(DeniedTarget, Option<Reply>)> {
         let (found, lock) = found.into_iter().find_map(|found| {
             let lock = self.lock_beyond(reach, zone, found);
@@ -374,8 +381,8 @@ impl Node {
 
     /// Whether this is a session that has no lock and waits for none. Only a right for all locks
     /// covers it.
-    fn is_idle_session(&self, zone: ZoneId, found: Found) -> bool {
-        let Found::Session(id) = found else {
+    fn is_idle_session(&self, zone: ZoneId, found: LockOwnerRef) -> bool {
+        let LockOwnerRef::Session(id) = found else {
             return false;
         };
         self.machine.lock_besides(zone, found, |_| false).is_none()
@@ -388,16 +395,16 @@ impl Node {
         &self,
         (user, identity): (&str, &Identity),
         zone: Option<ZoneId>,
-        ask: &'a Ask,
+        ask: &'a ClientRequest,
     ) -> RequiredRight<'a> {
-        if let Ask::Admin(Admin::Configure(configure)) = ask.inner()
+        if let ClientRequest::Admin(Admin::Configure(configure)) = ask.inner()
             && let Change::Role { node, .. } = configure.change
             && self.machine.shared().awaits_approval(node)
         {
             return RequiredRight::Secret; // below level 3 this admits the server
         }
         let mut need = need(ask);
-        let (Ask::Cancel { ticket }, Some(zone)) = (ask.inner(), zone) else {
+        let (ClientRequest::Cancel { ticket }, Some(zone)) = (ask.inner(), zone) else {
             return need;
         };
         // The log knows only whose grant is converted, and not which user asked for the conversion.
@@ -425,7 +432,7 @@ impl Node {
     /// Whether a request that names a grant has its token and one of its locks. For a client that
     /// guesses, the grant of another client looks like none. The request is refused later for its
     /// wrong proof.
-    fn knows(&self, by: (&Identity, ZoneId), found: Found, ask: &Ask) -> bool {
+    fn knows(&self, by: (&Identity, ZoneId), found: LockOwnerRef, ask: &ClientRequest) -> bool {
         let ask = ask.inner();
         let is_of_named = || match need(ask) {
             RequiredRight::Locks { named, .. } => {
@@ -434,14 +441,14 @@ impl Node {
             }
             RequiredRight::Identity | RequiredRight::Everything(_) | RequiredRight::Secret => false,
         };
-        let is_grant = matches!(found, Found::Grant(_));
+        let is_grant = matches!(found, LockOwnerRef::Grant(_));
         (!is_grant || is_of_named()) && self.plan(by, ask.clone()).is_ok()
     }
 }
 
 /// Removes from a refusal what the client may not see. In a cycle of claims that wait for each
 /// other, only the first step is about a lock that the client named.
-pub(super) fn leave_out_others(refusal: &mut Refusal, sight: &Reach<'_>) {
+pub(super) fn leave_out_others(refusal: &mut Refusal, sight: &PermittedLocks<'_>) {
     if let Refusal::Deadlock { by } = refusal
         && !sight.has_all()
     {
@@ -451,7 +458,7 @@ pub(super) fn leave_out_others(refusal: &mut Refusal, sight: &Reach<'_>) {
 
 /// Removes from a lock's view what the reader may not see, which are the other locks of its
 /// holders.
-pub(super) fn leave_out(view: &mut LockView, sight: &Reach<'_>) {
+pub(super) fn leave_out(view: &mut LockView, sight: &PermittedLocks<'_>) {
     for holder in &mut view.holders {
         holder.others.retain(|key| sight.has(key.as_bytes()));
     }

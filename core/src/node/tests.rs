@@ -3,14 +3,14 @@
 
 use super::*;
 use crate::base::ids::{RecordNo, SnapshotId, Tag, TraceId, ZoneId};
-use crate::config::{Change, Member, Membership, Policy, Principal, Shared};
-use crate::entry::{Entry, Start};
-use crate::node::input::{Ask, Query, Request, Timing};
+use crate::config::{Change, Member, Membership, Policy, Principal, SharedConfig};
+use crate::entry::{Entry, LeadershipStart};
+use crate::node::input::{ClientRequest, Query, Request, RequestTiming};
 use crate::node::output::{Failure, Reply};
 use crate::protocol::answer::Answer;
-use crate::protocol::command::{Acquire, Client, Life, Mode};
+use crate::protocol::command::{Acquire, Lifetime, Mode, RetryIdentity};
 use crate::protocol::key::Key;
-use crate::protocol::lock_set::Parts;
+use crate::protocol::lock_set::LockSet;
 use crate::replica::message::Message;
 use crate::replica::record::{Record, RecoveredEntry};
 use alloc::boxed::Box;
@@ -69,7 +69,7 @@ struct Disk {
     loses_level: bool,
     /// The chunks of the snapshot under construction, and below those of complete ones.
     building: Vec<Bytes>,
-    reading: Option<machine::snapshot::Restore>,
+    reading: Option<machine::snapshot::SnapshotRestorer>,
     is_bad: bool,
     snapshots: BTreeMap<SnapshotId, Vec<Bytes>>,
     /// Snapshots that stay besides the two newest.
@@ -82,7 +82,7 @@ struct Disk {
 }
 
 impl Disk {
-    fn recovered(&mut self) -> Recovered {
+    fn recovered(&mut self) -> RecoveredState {
         self.boot += 1;
         let newest = self.snapshots.last_key_value().map(|(id, _)| id.slot);
         let mut decided = newest.unwrap_or_default();
@@ -128,7 +128,7 @@ impl Disk {
         let followed = followed.max();
         best.retain(|slot, _| *slot > decided);
         let accepted = best.into_values().collect();
-        Recovered {
+        RecoveredState {
             boot: Boot::new(self.boot),
             promised: self.promised,
             membership: self.membership.clone(),
@@ -179,12 +179,12 @@ struct World {
     notes: Vec<(u64, OperatorEvent)>,
     /// Inputs that precede the next one, without a flush in between.
     gathered: VecDeque<Input>,
-    halts: Vec<(u64, Halt)>,
+    halts: Vec<(u64, HaltReason)>,
     /// Servers that were opened again because their role changed.
     reopened: Vec<u64>,
     configured: Vec<(u64, Config)>,
     /// What promises reported about the leader that began last.
-    promises: Vec<Start>,
+    promises: Vec<LeadershipStart>,
     /// Bytes of snapshots and decided entries that one server sent to another, with the time.
     given: Vec<(u64, u64, HostTime, usize)>,
     tags: u64,
@@ -196,14 +196,14 @@ struct World {
     learns_nothing: Option<u64>,
     /// Which messages of a server are lost.
     is_lost: fn(u64, &Message) -> bool,
-    slowness: slowness::Slowness,
+    slowness: slowness::Latencies,
     /// The identity of clients from now on.
     principal: Principal,
     /// The user for whom the clients act.
     on_behalf_of: Option<Box<str>>,
     /// The preferred location of the leader, and the location of one server.
     preferred: Option<(&'static str, u64, &'static str)>,
-    limits: Limits,
+    limits: NodeLimits,
 }
 
 impl World {
@@ -216,13 +216,13 @@ impl World {
     }
 
     fn made(size: u64, preferred: Option<(&'static str, u64, &'static str)>) -> Self {
-        Self::limited(size, preferred, Limits::default())
+        Self::limited(size, preferred, NodeLimits::default())
     }
 
     fn limited(
         size: u64,
         preferred: Option<(&'static str, u64, &'static str)>,
-        limits: Limits,
+        limits: NodeLimits,
     ) -> Self {
         let mut world = Self {
             now: HostTime::from_nanos(1_000_000),
@@ -244,7 +244,7 @@ impl World {
             hung_reads: None,
             learns_nothing: None,
             is_lost: |_, _| false,
-            slowness: slowness::Slowness::default(),
+            slowness: slowness::Latencies::default(),
             principal: Principal::Local,
             on_behalf_of: None,
             preferred,
@@ -265,7 +265,7 @@ impl World {
         let floor = Fence::new(1 << 20);
         let node_new = Node::boot(
             &config,
-            Origin::of(&config, floor),
+            InitialState::of(&config, floor),
             recovered,
             self.disks[&node].restored(self.limits.machine, &config),
             &secrets,
@@ -283,7 +283,8 @@ impl World {
         if let Some((_, node, place)) = self.preferred {
             members[node as usize - 1].location = place.into();
         }
-        let mut shared = Shared::genesis(crate::base::ids::ClusterId([9; 16]), members).unwrap();
+        let mut shared =
+            SharedConfig::genesis(crate::base::ids::ClusterId([9; 16]), members).unwrap();
         if let Some((leader_at, ..)) = self.preferred {
             let change = Change::Policy(Policy {
                 leader_location: leader_at.into(),
@@ -346,7 +347,7 @@ impl World {
                     Output::Configured { config } => self.configured.push((node, *config)),
                     Output::Event(note) => self.notes.push((node, note)),
                     Output::Halt {
-                        reason: Halt::Role { .. },
+                        reason: HaltReason::Role { .. },
                     } => self.reopened.push(node),
                     Output::Halt { reason } => self.halts.push((node, reason)),
                 }
@@ -454,7 +455,7 @@ impl World {
         }
     }
 
-    fn ask(&mut self, node: u64, client: Client, ask: Ask) -> Tag {
+    fn ask(&mut self, node: u64, client: RetryIdentity, ask: ClientRequest) -> Tag {
         let (tag, input) = self.request(client, ask);
         self.step(node, input);
         self.deliver();
@@ -462,7 +463,7 @@ impl World {
     }
 
     /// Makes a request without sending it.
-    fn request(&mut self, client: Client, ask: Ask) -> (Tag, Input) {
+    fn request(&mut self, client: RetryIdentity, ask: ClientRequest) -> (Tag, Input) {
         self.tags += 1;
         let tag = Tag {
             conn: 1,
@@ -476,7 +477,7 @@ impl World {
             trace: TraceId::default(),
             from: None,
             claimant: None,
-            timing: Timing::default(),
+            timing: RequestTiming::default(),
             ask,
         };
         (tag, Input::request(tag, request))
@@ -504,13 +505,13 @@ fn gone(tag: Tag) -> Input {
     Input::Gone { tag, returns }
 }
 
-fn acquire(path: &str, wait_ms: u64) -> Ask {
-    Ask::Acquire(Acquire {
+fn acquire(path: &str, wait_ms: u64) -> ClientRequest {
+    ClientRequest::Acquire(Acquire {
         wait_ms,
         holder: Bytes::from_static(b"tester"),
         ..Acquire::of(
-            Parts::one(Key::from_path(path).unwrap(), Mode::Exclusive),
-            Life::Lease { ttl_ms: 10_000 },
+            LockSet::one(Key::from_path(path).unwrap(), Mode::Exclusive),
+            Lifetime::Lease { ttl_ms: 10_000 },
         )
     })
 }

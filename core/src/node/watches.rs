@@ -40,7 +40,7 @@ pub(super) struct Watches {
 }
 
 /// The result of checking a watcher.
-enum Checked {
+enum WatcherCheck {
     Answer(Reply),
     Search(Query),
     Nothing,
@@ -173,12 +173,12 @@ impl Node {
             let (checked, visits) = self.machine.count_visits(|| self.check(watcher));
             self.watches.spent += CHECK_WORK + visits;
             match checked {
-                Checked::Answer(reply) => self.end_watch(tag, reply),
-                Checked::Search(query) => {
+                WatcherCheck::Answer(reply) => self.end_watch(tag, reply),
+                WatcherCheck::Search(query) => {
                     let (identity, zone) = watcher.by.clone();
                     self.reply_to(tag, (&identity, zone), query, self.machine.stamp());
                 }
-                Checked::Nothing => {
+                WatcherCheck::Nothing => {
                     self.continue_watch(tag, EventId::end_of(self.machine.applied()));
                 }
             }
@@ -186,18 +186,18 @@ impl Node {
         self.plan_due_watchers();
     }
 
-    fn check(&self, watcher: &Watcher) -> Checked {
+    fn check(&self, watcher: &Watcher) -> WatcherCheck {
         let by = watcher.by();
         let sight = self.reach_of(by, Verb::Read);
         if let Err(why) = self.check_watcher(by, &watcher.what, sight.as_ref()) {
-            return Checked::Answer(Reply::Failed(why));
+            return WatcherCheck::Answer(Reply::Failed(why));
         }
         match &watcher.what {
             Watched::Locks(query) => {
                 let after = query.after.unwrap_or_default();
                 match self.machine.has_events_after(by.1, after) {
-                    true => Checked::Search(Query::Events(query.clone())),
-                    false => Checked::Nothing,
+                    true => WatcherCheck::Search(Query::Events(query.clone())),
+                    false => WatcherCheck::Nothing,
                 }
             }
             Watched::Position { ticket, position } => {
@@ -205,9 +205,9 @@ impl Node {
                 let stands = stands.filter(|_| !self.hides(by, *ticket));
                 // A ticket that this server does not know yet has no position yet.
                 if !self.machine.is_past(*ticket) || stands == Some(*position) {
-                    return Checked::Nothing;
+                    return WatcherCheck::Nothing;
                 }
-                Checked::Answer(self.position_reply(by, *ticket))
+                WatcherCheck::Answer(self.position_reply(by, *ticket))
             }
         }
     }

@@ -9,9 +9,9 @@ const OUTPUT_WORK: u64 = 16;
 
 /// The work that the present machine has not counted.
 #[derive(Debug, Default)]
-pub(super) struct Work(u64);
+pub(super) struct WorkCounter(u64);
 
-impl Work {
+impl WorkCounter {
     pub(super) fn count_step(&mut self, outputs: usize) {
         let outputs = u64::try_from(outputs).unwrap_or_default();
         self.0 = self.0.wrapping_add(INPUT_WORK + OUTPUT_WORK * outputs);

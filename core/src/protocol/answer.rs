@@ -1,8 +1,8 @@
 //! The answers of the log to commands, and the events that it decides on its own.
 
-use super::command::{Cause, CommandId, Life, Mode};
-use super::key::{Doubt, Key};
-use super::lock_set::Parts;
+use super::command::{Cause, CommandId, Lifetime, Mode};
+use super::key::{Key, NameLint};
+use super::lock_set::LockSet;
 use super::schema::schema;
 use super::tags::Tags;
 use crate::base::ids::{Fence, ItemId, SessionId, TicketId, Version, ZoneId};
@@ -24,11 +24,11 @@ pub struct Grant {
     /// The tenant.
     pub zone: ZoneId,
     /// The locks, each with its mode.
-    pub parts: Parts,
+    pub parts: LockSet,
     /// Greater than every fence granted before in this zone.
     pub fence: Fence,
     /// What ends the grant.
-    pub life: Life,
+    pub life: Lifetime,
     /// The session that the grant belongs to, if any. The token proves it too.
     pub session: Option<SessionId>,
     /// The holder's name, for people.
@@ -53,14 +53,14 @@ impl Grant {
 
     /// Warnings for the holder, as text. Most grants have none.
     pub fn warnings(&self) -> impl Iterator<Item = &'static str> {
-        let has_no_end = self.life == Life::Static && self.remaining_ms.is_none();
-        let is_short = matches!(self.life, Life::Lease { ttl_ms } if ttl_ms < TTL_MS_SHORT);
+        let has_no_end = self.life == Lifetime::Static && self.remaining_ms.is_none();
+        let is_short = matches!(self.life, Lifetime::Lease { ttl_ms } if ttl_ms < TTL_MS_SHORT);
         let warnings = [
             has_no_end.then_some(
                 "this lock never expires: if its holder crashes, someone must force-unlock it; set a deadline with `expires`",
             ),
             is_short.then_some("the ttl is under 3 s: a short pause of the holder may lose the lock"),
-            self.parts.iter().find_map(|part| part.key.doubt()).map(Doubt::text),
+            self.parts.iter().find_map(|part| part.key.doubt()).map(NameLint::text),
         ];
         warnings.into_iter().flatten()
     }
@@ -117,7 +117,7 @@ schema! { answers [
         ttl_ms: u64,
         /// Grants that operators took or revoked, so they are not extended. Each is listed until it
         /// is released, or as long as the session lives.
-        taken: Vec<Taken>,
+        taken: Vec<TakenGrant>,
     },
     /// An operator took the grant from its holder, who may not know it, or revoked it.
     Forced {
@@ -153,7 +153,7 @@ schema! { answers [
 
 /// A grant that an operator took or revoked.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Taken {
+pub struct TakenGrant {
     /// The fence of the grant.
     pub fence: Fence,
     /// How long the session may still keep it, in milliseconds of agreed time. 0 if it was taken.

@@ -2,7 +2,7 @@
 
 use super::key::{Key, is_reserved};
 use super::limit_group::Group;
-use super::lock_set::Parts;
+use super::lock_set::LockSet;
 use super::schema::schema;
 use super::tags::Tags;
 use crate::base::ids::{
@@ -22,7 +22,7 @@ use checks::{check_push, check_queue, check_reason, check_unmanaged};
 use serde::{Deserialize, Serialize};
 
 pub(crate) use checks::{check_limit, check_limit_name};
-pub use retry_identity::Client;
+pub use retry_identity::RetryIdentity;
 
 mod checks;
 mod retry_identity;
@@ -35,7 +35,7 @@ pub struct Command {
     /// The authenticated user. Empty if there is none.
     pub principal: Bytes,
     /// How the log recognizes a retry of the request.
-    pub client: Client,
+    pub client: RetryIdentity,
     /// The identifier of the command. Its server took the request and answers it.
     pub command_id: CommandId,
     /// When the command may take effect.
@@ -86,7 +86,7 @@ impl Command {
         if self.principal.len() > PRINCIPAL_BYTES_MAX {
             return Err("the principal's name is too long");
         }
-        if let Client::Session {
+        if let RetryIdentity::Session {
             seq, done_through, ..
         } = self.client
         {
@@ -195,7 +195,7 @@ impl Mode {
 
 /// What ends a grant, other than its release. The log stores the variants by their order.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, Serialize, Deserialize)]
-pub enum Life {
+pub enum Lifetime {
     /// A lease: the grant ends when its ttl passes without a renewal.
     Lease {
         /// The ttl in milliseconds of agreed time.
@@ -213,7 +213,7 @@ pub enum Life {
     },
 }
 
-impl Life {
+impl Lifetime {
     /// The life as one number, for hashes.
     pub(crate) const fn number(self) -> u64 {
         match self {
@@ -242,7 +242,7 @@ schema! { operations [
         returns: bool,
     },
     /// Report that no client got an answer. Only servers send this.
-    Unheard(Unheard),
+    Unheard(UndeliveredGrant),
     /// Confirm that the client of an offered ticket is still there, and grant the locks (rule 32).
     Confirm {
         /// The ticket that is offered its locks.
@@ -281,7 +281,7 @@ schema! { operations [
 /// An answer with a static grant, which its client can ask for again. If the client does not get it,
 /// the grant may have to end.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Unheard {
+pub struct UndeliveredGrant {
     /// The fence of the grant.
     pub fence: Fence,
     /// The session that claimed the grant, if any.
@@ -332,7 +332,7 @@ impl Operation {
         }
     }
 
-    fn check(&self, client: Client) -> Result<(), &'static str> {
+    fn check(&self, client: RetryIdentity) -> Result<(), &'static str> {
         schema!(check [match self] {
             Self::Acquire(acquire) => acquire.check(client),
             Self::Convert(convert) => convert.check(),
@@ -342,7 +342,7 @@ impl Operation {
             Self::Write(write) => write.check(),
             Self::ReportFailure { reason, .. } => check_reason(reason),
             Self::Detach { .. } | Self::CallerLeft { .. } | Self::Unheard { .. } => {
-                let is_own = (client == Client::None).then_some(());
+                let is_own = (client == RetryIdentity::None).then_some(());
                 is_own.ok_or("only servers can send this command")
             }
             Self::Confirm { .. } => Ok(()),
@@ -352,7 +352,7 @@ impl Operation {
 
 impl Acquire {
     /// A claim with these locks and this life that does not wait, and defaults for the rest.
-    pub const fn of(parts: Parts, life: Life) -> Self {
+    pub const fn of(parts: LockSet, life: Lifetime) -> Self {
         Self {
             parts,
             life,
@@ -366,7 +366,7 @@ impl Acquire {
         }
     }
 
-    pub(crate) fn check(&self, client: Client) -> Result<(), &'static str> {
+    pub(crate) fn check(&self, client: RetryIdentity) -> Result<(), &'static str> {
         if self.holder.len() > HOLDER_BYTES_MAX {
             return Err("the holder's name is too long");
         }
@@ -387,17 +387,17 @@ impl Acquire {
         if self.any.is_some() && (self.reentrant || by_permits) {
             return Err("a claim for any of several locks can't be re-entrant or take permits");
         }
-        if self.reentrant && self.life != Life::Session {
+        if self.reentrant && self.life != Lifetime::Session {
             return Err("only a session lock can be re-entrant");
         }
         match (self.life, client) {
-            (Life::Lease { ttl_ms }, _) => check_ttl(ttl_ms),
-            (Life::Fixed { ms }, _) if (TTL_MS_MIN..=FIXED_MS_MAX).contains(&ms) => Ok(()),
-            (Life::Fixed { .. }, _) => Err("a static lock must expire after 0.5 s to 10 years"),
-            (Life::Session, Client::None | Client::Key(_)) => {
+            (Lifetime::Lease { ttl_ms }, _) => check_ttl(ttl_ms),
+            (Lifetime::Fixed { ms }, _) if (TTL_MS_MIN..=FIXED_MS_MAX).contains(&ms) => Ok(()),
+            (Lifetime::Fixed { .. }, _) => Err("a static lock must expire after 0.5 s to 10 years"),
+            (Lifetime::Session, RetryIdentity::None | RetryIdentity::Key(_)) => {
                 Err("only a request of a session can take a session lock")
             }
-            (Life::Session, Client::Session { .. }) | (Life::Static, _) => Ok(()),
+            (Lifetime::Session, RetryIdentity::Session { .. }) | (Lifetime::Static, _) => Ok(()),
         }
     }
 }
@@ -559,9 +559,9 @@ impl Cause {
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Acquire {
     /// The keys of the locks, each with its mode. The claim gets all or none.
-    pub parts: Parts,
+    pub parts: LockSet,
     /// What ends the grant.
-    pub life: Life,
+    pub life: Lifetime,
     /// How long the claim may wait, in milliseconds of agreed time. With 0 it does not wait.
     pub wait_ms: u64,
     /// The holder's name, for people.
@@ -589,7 +589,7 @@ pub struct Convert {
     /// The fence of the grant.
     pub fence: Fence,
     /// Keys of the grant with their new modes. Locks that are not named stay as they are.
-    pub parts: Parts,
+    pub parts: LockSet,
     /// How long the conversion may wait, in milliseconds of agreed time. With 0 it does not wait.
     pub wait_ms: u64,
 }

@@ -30,14 +30,14 @@ use sha2::{Digest, Sha256};
 
 pub use crate::base::name_pairs::QUEUE_NAME;
 pub(crate) use canonical::{PATH_START, tag_of};
-pub use lint::Doubt;
+pub use lint::NameLint;
 pub use pattern::{locks_doubt, locks_named, locks_text};
 pub(crate) use reserved_pairs::{
     COUNT_NAME, ITEM_NAME, SELECTOR_NAME, TAKE_NAME, TOLERATES_NAME, is_counter, is_reserved,
     private_names, stands_alone, text_in,
 };
 pub use reserved_pairs::{KeyKind, LIMIT_NAME, LIMITS_NAME, check_name};
-pub(crate) use text::{Quoted, Reader, is_exact, pair_list, write_pairs, write_value};
+pub(crate) use text::{KeyTextReader, Quoted, is_exact, pair_list, write_pairs, write_value};
 
 mod canonical;
 mod json;

@@ -28,7 +28,7 @@ pub struct Part {
 /// `KEY_BYTES_MAX` bytes together. An empty or partial claim cannot be expressed. Pairs for limits come
 /// last, so that a lock stands for the claim whenever it names one.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Parts {
+pub struct LockSet {
     first: Part,
     /// Empty for most claims, which then need no allocation.
     rest: Box<[Part]>,
@@ -59,7 +59,7 @@ pub enum PartsError {
     },
 }
 
-impl Parts {
+impl LockSet {
     /// A claim for one lock.
     pub fn one(key: Key, mode: Mode) -> Self {
         Self {
@@ -158,7 +158,7 @@ impl Parts {
     }
 }
 
-impl Parts {
+impl LockSet {
     /// The part by which the server finds further locks, if there is one.
     pub fn indirect(&self) -> Option<&Part> {
         self.iter().find(|part| part.key.kind().is_indirect())
@@ -180,8 +180,8 @@ mod tests {
 
     #[test]
     fn whatever_the_order_the_claim_is_the_same() {
-        let there = Parts::new(vec![part("a"), part("b"), part("c")]).unwrap();
-        let back = Parts::new(vec![part("c"), part("a"), part("b")]).unwrap();
+        let there = LockSet::new(vec![part("a"), part("b"), part("c")]).unwrap();
+        let back = LockSet::new(vec![part("c"), part("a"), part("b")]).unwrap();
         assert_eq!(there, back);
         assert_eq!(there.first(), &part("a"));
         assert_eq!(there.count(), 3);
@@ -190,22 +190,22 @@ mod tests {
 
     #[test]
     fn one_key_is_a_claim_like_any() {
-        let one = Parts::one(part("a").key, Mode::Exclusive);
-        assert_eq!(Parts::new(vec![part("a")]), Ok(one));
+        let one = LockSet::one(part("a").key, Mode::Exclusive);
+        assert_eq!(LockSet::new(vec![part("a")]), Ok(one));
     }
 
     #[test]
     fn what_is_no_claim_is_refused() {
-        assert_eq!(Parts::new(vec![]), Err(PartsError::Empty));
+        assert_eq!(LockSet::new(vec![]), Err(PartsError::Empty));
         let shared = Part {
             mode: Mode::Shared,
             ..part("a")
         };
-        let twice = Parts::new(vec![part("a"), part("b"), shared]);
+        let twice = LockSet::new(vec![part("a"), part("b"), shared]);
         assert_eq!(twice, Err(PartsError::Twice));
         let many = |count: usize| {
             let parts = (0..count).map(|n| part(&alloc::format!("{n:03}")));
-            Parts::new(parts.collect()).map(|parts| parts.count())
+            LockSet::new(parts.collect()).map(|parts| parts.count())
         };
         assert_eq!(many(CLAIM_KEYS_MAX), Ok(CLAIM_KEYS_MAX));
         let count = CLAIM_KEYS_MAX + 1;
@@ -213,10 +213,10 @@ mod tests {
         let long = |n: char| part(&String::from(n).repeat(1000));
         let parts = ('a'..'q').map(long).collect();
         assert_eq!(
-            Parts::new(parts),
-            Ok(Parts::new(('a'..'q').map(long).collect()).unwrap())
+            LockSet::new(parts),
+            Ok(LockSet::new(('a'..'q').map(long).collect()).unwrap())
         );
-        let parts = Parts::new(('a'..'r').map(long).collect());
+        let parts = LockSet::new(('a'..'r').map(long).collect());
         assert!(matches!(parts, Err(PartsError::TooLong { len }) if len > KEY_BYTES_MAX));
     }
 }

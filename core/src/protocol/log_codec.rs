@@ -10,8 +10,8 @@
 //! `protocol/log_codec/tests.rs` holds golden bytes. A command that needs more values gets a further row.
 
 use super::command::{
-    Client, Command, CommandId, Configure, Convert, Force, Kill, Operation, Unheard, Validity,
-    Write,
+    Command, CommandId, Configure, Convert, Force, Kill, Operation, RetryIdentity,
+    UndeliveredGrant, Validity, Write,
 };
 use super::key::KeyError;
 use super::lock_set::PartsError;
@@ -19,7 +19,7 @@ use super::schema::schema;
 use crate::base::ids::{Fence, ZoneId};
 use alloc::vec::Vec;
 use bytes::Bytes;
-use field::{LogField, Source};
+use field::{FieldReader, LogField};
 
 mod claim;
 mod encoder;
@@ -28,7 +28,7 @@ mod notice;
 
 pub use encoder::{Encoder, encode};
 pub(crate) use notice::decode_start_note;
-pub use notice::{Notice, decode_notice, decode_start, encode_notice, encode_start};
+pub use notice::{LevelNotice, decode_notice, decode_start, encode_notice, encode_start};
 
 /// Why bytes are not a valid command.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
@@ -118,7 +118,7 @@ macro_rules! formats {
             }
         }
 
-        fn decode_body(number: u16, from: &mut Source<'_>) -> Result<Operation, CodecError> {
+        fn decode_body(number: u16, from: &mut FieldReader<'_>) -> Result<Operation, CodecError> {
             Ok(match number {
                 $($($($number => {
                     values!(take from $fields);
@@ -141,7 +141,7 @@ schema! { log [formats!] {{
     [14] Convert(Convert { fence, parts, wait_ms }) = (fence parts wait_ms);
     [5] Confirm { ticket } = (ticket);
     [27] CallerLeft { ticket, last, returns } = (ticket last returns);
-    [28] Unheard(Unheard { fence, session, request }) = (fence session request);
+    [28] Unheard(UndeliveredGrant { fence, session, request }) = (fence session request);
     [6] OpenSession { ttl_ms, identifier, threads: false, grace_ms: None } = (ttl_ms identifier);
     [30] OpenSession { ttl_ms, identifier, threads: true, grace_ms: None } = (ttl_ms identifier);
     [23] OpenSession { ttl_ms, identifier, threads, grace_ms: Some(grace_ms) }
@@ -158,19 +158,19 @@ schema! { log [formats!] {{
 
 /// A command whose body is not decoded.
 #[derive(Clone, Debug)]
-pub struct Header<'a> {
+pub struct CommandHeader<'a> {
     /// The tenant.
     pub zone: ZoneId,
     /// The authenticated user.
     principal: &'a [u8],
     /// How the log recognizes a retry of the request.
-    pub client: Client,
+    pub client: RetryIdentity,
     /// The identifier of the command, with the server that took the request.
     pub command_id: CommandId,
     /// When the command may take effect.
     pub validity: Validity,
     number: u16,
-    body: Source<'a>,
+    body: FieldReader<'a>,
 }
 
 /// Decodes a command and checks every limit. The result shares the bytes of `command`, so data that
@@ -180,7 +180,7 @@ pub fn decode(command: &Bytes) -> Result<Command, CodecError> {
 }
 
 /// Decodes only the header, which is enough to know the server that waits for an answer.
-pub fn decode_header(command: &Bytes) -> Result<Header<'_>, CodecError> {
+pub fn decode_header(command: &Bytes) -> Result<CommandHeader<'_>, CodecError> {
     decode_header_in(command, command)
 }
 
@@ -188,8 +188,8 @@ pub fn decode_header(command: &Bytes) -> Result<Header<'_>, CodecError> {
 pub(crate) fn decode_header_in<'a>(
     entry: &'a Bytes,
     command: &'a [u8],
-) -> Result<Header<'a>, CodecError> {
-    let from = &mut Source::within(entry, command);
+) -> Result<CommandHeader<'a>, CodecError> {
+    let from = &mut FieldReader::within(entry, command);
     let (zone, principal) = (LogField::take(from)?, from.bytes()?);
     let (client, command_id) = (LogField::take(from)?, LogField::take(from)?);
     let (number, body) = (u16::take(from)?, from.nested()?);
@@ -202,7 +202,7 @@ pub(crate) fn decode_header_in<'a>(
     } else {
         (Validity::ALWAYS, number, body)
     };
-    Ok(Header {
+    Ok(CommandHeader {
         zone,
         principal,
         client,
@@ -215,8 +215,8 @@ pub(crate) fn decode_header_in<'a>(
 
 fn decode_valid(
     number: u16,
-    mut from: Source<'_>,
-) -> Result<(Validity, u16, Source<'_>), CodecError> {
+    mut from: FieldReader<'_>,
+) -> Result<(Validity, u16, FieldReader<'_>), CodecError> {
     let validity = Validity {
         until: LogField::take(&mut from)?,
         follows: LogField::take(&mut from)?,
@@ -237,7 +237,7 @@ fn decode_valid(
     Ok(command)
 }
 
-impl Header<'_> {
+impl CommandHeader<'_> {
     /// Decodes the body and checks every limit.
     pub fn decode(&self) -> Result<Command, CodecError> {
         let mut from = self.body;

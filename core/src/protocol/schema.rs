@@ -2,7 +2,7 @@
 //!
 //! | from a command | from an answer |
 //! |---|---|
-//! | its variants of `Ask` and `Operation`, and the way from one to the other | its variant of `Answer` |
+//! | its variants of `ClientRequest` and `Operation`, and the way from one to the other | its variant of `Answer` |
 //! | its bytes in the log, and the hash by which a retry is recognized | its bytes in snapshots and digests |
 //! | its registers in the native protocol, in both directions | the same |
 //! | its limits, right, rate, signature and level | |
@@ -42,7 +42,7 @@ macro_rules! schema {
                 /// Releases a lock.
                 native: UNLOCK = 0x7010, log: [], since: FIRST, check: Ok(()),
                 needs: RequiredRight::Identity, counted: false,
-                signs: Act::Release { all: *all };
+                signs: SignedAction::Release { all: *all };
 
                 /// Release a grant, and give its locks to the claim of a ticket before all others. If
                 /// that claim cannot get all of its locks, nothing changes.
@@ -52,9 +52,9 @@ macro_rules! schema {
                 }
                 /// Releases a grant to the claim of a ticket.
                 native: TRANSFER = 0x7031, log: [20], since: FIRST, check: Ok(()),
-                needs: with(Verb::Lock, [&proof.key], [Found::Grant(proof.fence), Found::Ticket(*to)]),
+                needs: with(Verb::Lock, [&proof.key], [LockOwnerRef::Grant(proof.fence), LockOwnerRef::Ticket(*to)]),
                 counted: false,
-                signs: Act::Transfer(*to);
+                signs: SignedAction::Transfer(*to);
 
                 /// Extend a lease by its ttl, counted from the entry of this command.
                 Renew {
@@ -64,15 +64,15 @@ macro_rules! schema {
                 /// Renews a lease.
                 native: RENEW = 0x7011, log: [RENEW], since: FIRST,
                 check: ttl_ms.map_or(Ok(()), check_ttl),
-                needs: with(Verb::Lock, [&proof.key], [Found::Grant(proof.fence)]), counted: false,
-                signs: Act::Renew(*ttl_ms);
+                needs: with(Verb::Lock, [&proof.key], [LockOwnerRef::Grant(proof.fence)]), counted: false,
+                signs: SignedAction::Renew(*ttl_ms);
 
                 /// Remove the item that a grant has from its queue, and release its channel.
                 Complete {}
                 /// Reports an item as done, and releases its channel.
                 native: ITEM_DONE = 0x703f, log: [34], since: IN_TIME, check: Ok(()),
                 needs: RequiredRight::Identity, counted: false,
-                signs: Act::Done;
+                signs: SignedAction::Done;
 
                 /// End the attempt at the item that a grant has, and release its channel. The item is
                 /// retried later, unless its attempts are used up.
@@ -80,7 +80,7 @@ macro_rules! schema {
                 /// Reports a failed attempt at an item, and releases its channel.
                 native: ITEM_FAILED = 0x7040, log: [35], since: IN_TIME, check: Ok(()),
                 needs: RequiredRight::Identity, counted: false,
-                signs: Act::Fail;
+                signs: SignedAction::Fail;
             }
 
             commands {
@@ -91,7 +91,7 @@ macro_rules! schema {
                 }
                 /// Ends the wait of a claim.
                 native: CANCEL = 0x7012, log: [4], since: FIRST, check: Ok(()),
-                needs: with(Verb::Lock, [], [Found::Ticket(*ticket)]), counted: false;
+                needs: with(Verb::Lock, [], [LockOwnerRef::Ticket(*ticket)]), counted: false;
 
                 /// Open a session.
                 OpenSession {
@@ -121,7 +121,7 @@ macro_rules! schema {
                 }
                 /// Renews a session with all of its locks.
                 native: KEEP_ALIVE = 0x701c, log: [KEEP_ALIVE], since: FIRST, check: Ok(()),
-                needs: with(Verb::Lock, [], [Found::HeldBy(*session)]), counted: false;
+                needs: with(Verb::Lock, [], [LockOwnerRef::HeldBy(*session)]), counted: false;
 
                 /// Close a session and release its grants. The client has proved the session's secret.
                 CloseSession {

@@ -95,7 +95,7 @@ enum SelectorExpr {
     All(Vec<SelectorExpr>),
     Pair {
         pair: Operand,
-        compare: Compare,
+        compare: Comparison,
     },
     Types {
         name: Box<[u8]>,
@@ -103,7 +103,7 @@ enum SelectorExpr {
         bounds: Option<(u8, u8)>,
     },
     Count {
-        compare: Compare,
+        compare: Comparison,
         pairs: usize,
     },
 }
@@ -117,7 +117,7 @@ struct Operand {
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-enum Compare {
+enum Comparison {
     Is,
     IsNot,
     Less,
@@ -126,7 +126,7 @@ enum Compare {
     AtLeast,
 }
 
-impl Compare {
+impl Comparison {
     const fn holds(self, order: Ordering) -> bool {
         match self {
             Self::Is => order.is_eq(),
@@ -230,11 +230,11 @@ impl SelectorExpr {
 }
 
 impl Operand {
-    fn is_met_by(&self, found: &RawPair<'_>, compare: Compare) -> bool {
+    fn is_met_by(&self, found: &RawPair<'_>, compare: Comparison) -> bool {
         if found.tag == self.tag {
             compare.holds(found.value.cmp(&*self.value))
         } else {
-            compare == Compare::IsNot
+            compare == Comparison::IsNot
         }
     }
 }

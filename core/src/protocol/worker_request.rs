@@ -5,7 +5,7 @@ use crate::protocol::command::Mode;
 use crate::protocol::key::{
     Key, KeyError, KeyKind, QUEUE_NAME, SELECTOR_NAME, TAKE_NAME, TOLERATES_NAME, Value, check_name,
 };
-use crate::protocol::lock_set::Parts;
+use crate::protocol::lock_set::LockSet;
 use crate::protocol::selector::Selector;
 use crate::protocol::tags::Tags;
 use alloc::string::ToString;
@@ -44,7 +44,7 @@ impl ChannelOrder {
     }
 }
 
-impl Parts {
+impl LockSet {
     /// The claim for the next item of a work queue, from the channels that `selector` matches. Its
     /// grant holds the item's channel.
     ///
@@ -73,7 +73,7 @@ impl Parts {
 /// The channels that a worker accepts, and their order. Workers that agree in all of it wait in one
 /// queue, so that the first of them can take whatever the others can.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(crate) struct Take {
+pub(crate) struct WorkerRequest {
     pub(crate) order: ChannelOrder,
     pub(crate) selector: Option<Selector>,
     pub(crate) tolerates: Tags,
@@ -81,7 +81,7 @@ pub(crate) struct Take {
 
 /// The pairs of a worker's key, unchecked.
 #[derive(Default)]
-struct TakePairs<'a> {
+struct WorkerPairs<'a> {
     queue: &'a str,
     order: &'a str,
     selector: Option<RawPair<'a>>,
@@ -89,7 +89,7 @@ struct TakePairs<'a> {
     has_others: bool,
 }
 
-impl<'a> TakePairs<'a> {
+impl<'a> WorkerPairs<'a> {
     fn of(key: &'a Key) -> Self {
         let mut own = Self::default();
         for pair in RawPair::all(key.as_bytes()) {
@@ -105,7 +105,7 @@ impl<'a> TakePairs<'a> {
     }
 
     /// `None` if a value is not valid.
-    fn parse(&self) -> Option<Take> {
+    fn parse(&self) -> Option<WorkerRequest> {
         let selector = match self.selector.map(RawPair::decode) {
             Some(Value::String(text)) => Some(Selector::parse_exact(&text).ok()?),
             other => other.map_or(Some(None), |_| None)?,
@@ -114,7 +114,7 @@ impl<'a> TakePairs<'a> {
             Some(Value::Bytes(bytes)) => Tags::parse(bytes.into()).ok()?,
             other => other.map_or(Some(Tags::NONE), |_| None)?,
         };
-        Some(Take {
+        Some(WorkerRequest {
             order: ChannelOrder::named(self.order)?,
             selector,
             tolerates,
@@ -122,15 +122,15 @@ impl<'a> TakePairs<'a> {
     }
 }
 
-impl Take {
+impl WorkerRequest {
     /// Reads the key of a lock for which workers wait. `None` if it is not valid.
     pub(crate) fn of(key: &Key) -> Option<Self> {
-        TakePairs::of(key).parse()
+        WorkerPairs::of(key).parse()
     }
 
     /// Checks the key that a worker claims.
     pub(crate) fn check(key: &Key) -> Result<(), &'static str> {
-        let pairs = TakePairs::of(key);
+        let pairs = WorkerPairs::of(key);
         if pairs.has_others || pairs.tolerates.is_some() {
             return Err(
                 "a claim for an item has the pairs _queue, _take and _selector, and no others",

@@ -1,8 +1,8 @@
 //! Reads the events of locks that a server remembers.
 
-use super::{EventId, EventPage, Progress, Reader, Selector, is_selected, terms};
+use super::{EventId, EventPage, QueryProgress, QueryReader, Selector, is_selected, terms};
 use crate::base::ids::ZoneId;
-use crate::config::Reach;
+use crate::config::PermittedLocks;
 use crate::machine::{EventSearch, Machine, ReadBudget};
 use crate::protocol::key::Key;
 use bytes::Bytes;
@@ -49,18 +49,18 @@ pub fn event_page(
     machine: &Machine,
     zone: ZoneId,
     query: &EventQuery,
-    sight: &Reach<'_>,
+    sight: &PermittedLocks<'_>,
 ) -> EventPage {
     let is_meant = |key: &[u8]| query.of.has(key) && sight.has(key);
     machine.event_page(zone, query.after, query.limit, is_meant)
 }
 
-impl Reader<'_> {
+impl QueryReader<'_> {
     /// Continues [`event_page`].
     pub(crate) fn events(
         self,
         query: &EventQuery,
-        progress: &mut Progress,
+        progress: &mut QueryProgress,
         budget: &mut ReadBudget,
     ) -> Poll<EventPage> {
         let is_meant = |key: &[u8]| query.of.has(key) && self.sight.has(key);

@@ -1,15 +1,16 @@
 //! Lists of limits, of work queues and of their items.
 
-use super::page_search::{List, Rank};
+use super::page_search::{Rank, RowSource};
 use super::{
-    ItemState, ItemView, LimitView, Order, Progress, QueueView, ROW_BYTES, Reader, Selector, terms,
+    ItemState, ItemView, LimitView, Order, QueryProgress, QueryReader, QueueView, ROW_BYTES,
+    Selector, terms,
 };
 use crate::base::hash::hash64;
 use crate::base::ids::{ItemId, ZoneId};
 use crate::base::limits::PAGE_MAX;
 use crate::base::time::ClusterTime;
-use crate::config::Reach;
-use crate::machine::limit::{Limit, LimitUse};
+use crate::config::PermittedLocks;
+use crate::machine::limit::{Limit, LimitUsageScan};
 use crate::machine::work_queue::Item;
 use crate::machine::{Machine, ReadBudget};
 use crate::protocol::answer::Refusal;
@@ -106,36 +107,36 @@ pub fn limits(
     machine: &Machine,
     zone: ZoneId,
     query: &LimitQuery,
-    sight: &Reach<'_>,
+    sight: &PermittedLocks<'_>,
 ) -> Result<RowPage<LimitView>, Refusal> {
-    let reader = Reader::new(machine, zone, sight, machine.stamp());
-    Progress::at_once(|progress, budget| reader.limits(query, progress, budget))
+    let reader = QueryReader::new(machine, zone, sight, machine.stamp());
+    QueryProgress::at_once(|progress, budget| reader.limits(query, progress, budget))
 }
 
 /// Lists the items of a queue whose channels the reader may see.
 pub fn items(
     machine: &Machine,
     (zone, query): (ZoneId, &ItemQuery),
-    sight: &Reach<'_>,
+    sight: &PermittedLocks<'_>,
     now: ClusterTime,
 ) -> RowPage<ItemView> {
-    let reader = Reader::new(machine, zone, sight, now);
-    Progress::at_once(|progress, budget| reader.items(query, progress, budget))
+    let reader = QueryReader::new(machine, zone, sight, now);
+    QueryProgress::at_once(|progress, budget| reader.items(query, progress, budget))
 }
 
-impl Reader<'_> {
+impl QueryReader<'_> {
     /// Continues [`limits`].
     pub(crate) fn limits(
         self,
         query: &LimitQuery,
-        progress: &mut Progress,
+        progress: &mut QueryProgress,
         budget: &mut ReadBudget,
     ) -> Poll<Result<RowPage<LimitView>, Refusal>> {
         let (machine, zone, name) = (self.machine, self.zone, query.name.as_deref());
         if let Some(pairs) = &query.pairs {
             let mut rows = machine.limits_of(zone, pairs)?;
             for row in &mut rows {
-                budget.count_row(Limits::len_of(row) * (1 + row.holders.len()));
+                budget.count_row(LimitRows::len_of(row) * (1 + row.holders.len()));
                 row.holders.retain(|_| self.sight.has_all());
             }
             return Poll::Ready(Ok(RowPage { rows, more: false }));
@@ -146,12 +147,12 @@ impl Reader<'_> {
         let (count, more) = match &mut progress.limits {
             Some(counting) => counting,
             none => {
-                let mut list = Limits {
+                let mut list = LimitRows {
                     reader: self,
                     query,
                 };
                 let page = ready!(progress.by_name.resume(&mut list, budget));
-                none.insert((LimitUse::new(zone, page.rows, name), page.more))
+                none.insert((LimitUsageScan::new(zone, page.rows, name), page.more))
             }
         };
         let rows = ready!(count.resume(machine, budget));
@@ -162,10 +163,10 @@ impl Reader<'_> {
     pub(crate) fn items(
         self,
         query: &ItemQuery,
-        progress: &mut Progress,
+        progress: &mut QueryProgress,
         budget: &mut ReadBudget,
     ) -> Poll<RowPage<ItemView>> {
-        let mut list = Items {
+        let mut list = ItemRows {
             reader: self,
             query,
         };
@@ -176,10 +177,10 @@ impl Reader<'_> {
     pub(crate) fn queues(
         self,
         paging: &Paging,
-        progress: &mut Progress,
+        progress: &mut QueryProgress,
         budget: &mut ReadBudget,
     ) -> Poll<RowPage<QueueView>> {
-        let mut list = Queues {
+        let mut list = QueueRows {
             reader: self,
             paging,
         };
@@ -187,12 +188,12 @@ impl Reader<'_> {
     }
 }
 
-struct Limits<'a> {
-    reader: Reader<'a>,
+struct LimitRows<'a> {
+    reader: QueryReader<'a>,
     query: &'a LimitQuery,
 }
 
-impl<'a> List for Limits<'a> {
+impl<'a> RowSource for LimitRows<'a> {
     type Name = String;
     type Row = &'a Limit;
     type View = LimitView;
@@ -255,8 +256,8 @@ impl<'a> List for Limits<'a> {
     }
 }
 
-struct Items<'a> {
-    reader: Reader<'a>,
+struct ItemRows<'a> {
+    reader: QueryReader<'a>,
     query: &'a ItemQuery,
 }
 
@@ -268,13 +269,13 @@ fn item_of(cursor: &Key) -> Option<(Key, u64)> {
     Some((cursor.without(ITEM_NAME)?, id))
 }
 
-impl Items<'_> {
+impl ItemRows<'_> {
     fn has_state(&self, item: &Item) -> bool {
         self.query.state.is_none_or(|state| state == item.state)
     }
 }
 
-impl<'a> List for Items<'a> {
+impl<'a> RowSource for ItemRows<'a> {
     type Name = u64;
     type Row = &'a Item;
     type View = ItemView;
@@ -336,12 +337,12 @@ impl<'a> List for Items<'a> {
     }
 }
 
-struct Queues<'a> {
-    reader: Reader<'a>,
+struct QueueRows<'a> {
+    reader: QueryReader<'a>,
     paging: &'a Paging,
 }
 
-impl<'a> List for Queues<'a> {
+impl<'a> RowSource for QueueRows<'a> {
     type Name = String;
     /// The pairs of the queue.
     type Row = Key;

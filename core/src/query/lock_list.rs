@@ -1,7 +1,7 @@
 //! Shows one lock, or lists many.
 
-use super::page_search::{List, Rank};
-use super::{Listing, LockView, Page, Progress, ROW_BYTES, Reader, is_selected, terms};
+use super::page_search::{Rank, RowSource};
+use super::{Listing, LockView, Page, QueryProgress, QueryReader, ROW_BYTES, is_selected, terms};
 use crate::base::hash::hash64_after;
 use crate::base::limits::PAGE_MAX;
 use crate::machine::{HolderSearches, ReadBudget, StoredLock};
@@ -10,12 +10,12 @@ use alloc::vec::Vec;
 use core::ops::Bound::{Excluded, Included};
 use core::task::{Poll, ready};
 
-impl Reader<'_> {
+impl QueryReader<'_> {
     /// Continues [`inspect`](super::inspect).
     pub(crate) fn lock(
         self,
         key: &Key,
-        progress: &mut Progress,
+        progress: &mut QueryProgress,
         budget: &mut ReadBudget,
     ) -> Poll<LockView> {
         let (machine, zone, holders) = (self.machine, self.zone, &mut progress.holders);
@@ -27,10 +27,10 @@ impl Reader<'_> {
     pub(crate) fn locks(
         self,
         listing: &Listing,
-        progress: &mut Progress,
+        progress: &mut QueryProgress,
         budget: &mut ReadBudget,
     ) -> Poll<Page> {
-        let mut list = Locks {
+        let mut list = LockRows {
             reader: self,
             listing,
             holders: &mut progress.holders,
@@ -43,13 +43,13 @@ impl Reader<'_> {
     }
 }
 
-struct Locks<'a> {
-    reader: Reader<'a>,
+struct LockRows<'a> {
+    reader: QueryReader<'a>,
     listing: &'a Listing,
     holders: &'a mut HolderSearches,
 }
 
-impl Locks<'_> {
+impl LockRows<'_> {
     /// The length of a lock's queue, if the order depends on it.
     fn waiting(&self, lock: &StoredLock<'_>) -> u32 {
         match self.listing.order.is_by_queue_length() {
@@ -63,7 +63,7 @@ impl Locks<'_> {
     }
 }
 
-impl<'a> List for Locks<'a> {
+impl<'a> RowSource for LockRows<'a> {
     type Name = Vec<u8>;
     type Row = StoredLock<'a>;
     type View = LockView;

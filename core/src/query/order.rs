@@ -4,7 +4,7 @@
 use crate::base::hash::hash64_after;
 use crate::base::limits::{ORDER_NAMES_MAX, SELECTOR_BYTES_MAX};
 use crate::base::name_pairs::RawPair;
-use crate::protocol::key::{Key, Reader, escaped};
+use crate::protocol::key::{Key, KeyTextReader, escaped};
 use crate::protocol::selector::{SelectorError, parse};
 use alloc::boxed::Box;
 use alloc::format;
@@ -178,7 +178,7 @@ fn round_robin(rest: &str) -> Result<SortBy, SelectorError> {
 }
 
 fn names(text: &str) -> Result<Vec<SortPair>, SelectorError> {
-    let mut reader = Reader::new(text);
+    let mut reader = KeyTextReader::new(text);
     let mut names = Vec::new();
     loop {
         reader.spaces();

@@ -19,7 +19,7 @@ const RANK_BYTES_MAX: usize = 4 * PAGE_BYTES;
 pub(super) type Rank = Vec<u8>;
 
 /// The rows of one query, in the present state.
-pub(super) trait List {
+pub(super) trait RowSource {
     /// What a row is found by in its index.
     type Name;
     type Row;
@@ -57,7 +57,7 @@ pub(super) trait List {
     /// Appends the rank of a row.
     fn write_rank(&self, row: &Self::Row, rank: &mut Rank, budget: &mut ReadBudget);
 
-    /// Whether the query selects a row. After `Pending` it is asked again. A list with fingerprints
+    /// Whether the query selects a row. After `PendingSuperblock` it is asked again. A list with fingerprints
     /// returns that only for a row that it selects.
     fn selects(&mut self, row: &Self::Row, budget: &mut ReadBudget) -> Poll<bool>;
 
@@ -74,7 +74,7 @@ pub(super) trait List {
 
 /// How far the search for a page has come.
 #[derive(Debug, Default)]
-pub(super) struct Selection<N> {
+pub(super) struct PageSearch<N> {
     /// The rank after which the page begins. It is fixed in the first slice.
     start: Option<Rank>,
     /// The lowest rank for which the page has no room.
@@ -85,9 +85,9 @@ pub(super) struct Selection<N> {
     rank_bytes: usize,
 }
 
-impl<N: Default> Selection<N> {
+impl<N: Default> PageSearch<N> {
     /// Continues the search, and builds the page at its end.
-    pub(super) fn resume<L: List<Name = N>>(
+    pub(super) fn resume<L: RowSource<Name = N>>(
         &mut self,
         list: &mut L,
         budget: &mut ReadBudget,
@@ -112,7 +112,11 @@ impl<N: Default> Selection<N> {
         Poll::Ready(RowPage { rows, more })
     }
 
-    fn search<L: List<Name = N>>(&mut self, list: &mut L, budget: &mut ReadBudget) -> Poll<()> {
+    fn search<L: RowSource<Name = N>>(
+        &mut self,
+        list: &mut L,
+        budget: &mut ReadBudget,
+    ) -> Poll<()> {
         let (mut rank, mut last) = (Rank::new(), None);
         for row in list.rows(self.visited.as_ref()) {
             budget.count_record();
@@ -161,7 +165,7 @@ impl<N: Default> Selection<N> {
     }
 
     /// Takes the best rows that still belong on the page, by their present ranks.
-    fn present_rows<L: List<Name = N>>(
+    fn present_rows<L: RowSource<Name = N>>(
         &mut self,
         list: &mut L,
         budget: &mut ReadBudget,

@@ -1,13 +1,13 @@
 //! Lists sessions and waiting claims.
 
-use super::page_search::{List, Rank};
+use super::page_search::{Rank, RowSource};
 use super::{
-    BlockedView, Progress, Reader, Selector, SessionView, WaitingView, is_selected, page,
+    BlockedView, QueryProgress, QueryReader, Selector, SessionView, WaitingView, is_selected, page,
     page_within, terms,
 };
 use crate::base::ids::{Fence, RequestSeq, SessionId, TicketId};
 use crate::base::limits::{HOLDER_BYTES_MAX, KEY_BYTES_MAX, PAGE_MAX, SESSION_WINDOW};
-use crate::machine::{Found, ReadBudget};
+use crate::machine::{LockOwnerRef, ReadBudget};
 use crate::protocol::answer::{Grant, Refusal};
 use crate::protocol::session_name;
 use alloc::vec::Vec;
@@ -95,16 +95,16 @@ pub struct SessionContents {
     pub waiting: Vec<WaitingView>,
 }
 
-impl Reader<'_> {
+impl QueryReader<'_> {
     /// Continues to list the sessions that `query` selects, at most its limit and `PAGE_MAX`. A
     /// reader with limited sight only gets sessions with a lock that it may see, and only those locks.
     pub(crate) fn sessions(
         self,
         query: &SessionQuery,
-        progress: &mut Progress,
+        progress: &mut QueryProgress,
         budget: &mut ReadBudget,
     ) -> Poll<SessionPage> {
-        let mut list = Sessions {
+        let mut list = SessionRows {
             reader: self,
             query,
             grant: progress.grant,
@@ -122,10 +122,10 @@ impl Reader<'_> {
     pub(crate) fn waiting(
         self,
         query: &TicketQuery,
-        progress: &mut Progress,
+        progress: &mut QueryProgress,
         budget: &mut ReadBudget,
     ) -> Poll<TicketPage> {
-        let mut list = Tickets {
+        let mut list = TicketRows {
             reader: self,
             query,
         };
@@ -141,7 +141,7 @@ impl Reader<'_> {
     pub(crate) fn session_contents(
         self,
         (id, after): (SessionId, Fence),
-        progress: &mut Progress,
+        progress: &mut QueryProgress,
         budget: &mut ReadBudget,
     ) -> Poll<Result<SessionContents, Refusal>> {
         let (machine, zone, now) = (self.machine, self.zone, self.now);
@@ -184,14 +184,14 @@ impl Reader<'_> {
     }
 }
 
-struct Sessions<'a> {
-    reader: Reader<'a>,
+struct SessionRows<'a> {
+    reader: QueryReader<'a>,
     query: &'a SessionQuery,
     /// The last grant that was searched for a lock that the reader may see.
     grant: Option<(SessionId, Fence)>,
 }
 
-impl Sessions<'_> {
+impl SessionRows<'_> {
     /// Whether a session holds or wants a lock that the reader may see.
     fn is_seen(&mut self, id: SessionId, budget: &mut ReadBudget) -> Poll<bool> {
         let (reader, session) = (self.reader, (self.reader.zone, id));
@@ -210,7 +210,7 @@ impl Sessions<'_> {
     }
 }
 
-impl<'a> List for Sessions<'a> {
+impl<'a> RowSource for SessionRows<'a> {
     type Name = SessionId;
     type Row = SessionId;
     type View = SessionView;
@@ -260,7 +260,7 @@ impl<'a> List for Sessions<'a> {
         let is_seen = |key: &[u8]| self.reader.sight.has(key);
         view.locks.retain(|key| is_seen(key.as_bytes()));
         view.tickets.retain(|ticket| {
-            let hidden = machine.lock_besides(zone, Found::Ticket(*ticket), is_seen);
+            let hidden = machine.lock_besides(zone, LockOwnerRef::Ticket(*ticket), is_seen);
             hidden.is_none()
         });
         Some(view)
@@ -272,12 +272,12 @@ impl<'a> List for Sessions<'a> {
     }
 }
 
-struct Tickets<'a> {
-    reader: Reader<'a>,
+struct TicketRows<'a> {
+    reader: QueryReader<'a>,
     query: &'a TicketQuery,
 }
 
-impl<'a> List for Tickets<'a> {
+impl<'a> RowSource for TicketRows<'a> {
     type Name = u64;
     type Row = TicketId;
     type View = BlockedView;

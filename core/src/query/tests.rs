@@ -1,12 +1,12 @@
 use super::*;
 use crate::base::ids::{Boot, NodeId, RequestSeq, Slot};
-use crate::config::Reach;
+use crate::config::PermittedLocks;
 use crate::entry::{Entry, EntryKind};
 use crate::protocol::command::{
-    Acquire, Client, Command, CommandId, Life, Mode, Operation, Validity, Write,
+    Acquire, Command, CommandId, Lifetime, Mode, Operation, RetryIdentity, Validity, Write,
 };
 use crate::protocol::key::path_prefix;
-use crate::protocol::lock_set::Parts;
+use crate::protocol::lock_set::LockSet;
 use crate::protocol::log_codec;
 use alloc::string::String;
 use alloc::vec;
@@ -20,22 +20,22 @@ fn sessions(
     machine: &Machine,
     zone: ZoneId,
     query: &SessionQuery,
-    sight: &Reach<'_>,
+    sight: &PermittedLocks<'_>,
     now: ClusterTime,
 ) -> SessionPage {
-    let reader = Reader::new(machine, zone, sight, now);
-    Progress::at_once(|progress, budget| reader.sessions(query, progress, budget))
+    let reader = QueryReader::new(machine, zone, sight, now);
+    QueryProgress::at_once(|progress, budget| reader.sessions(query, progress, budget))
 }
 
 fn waiting(
     machine: &Machine,
     zone: ZoneId,
     query: &TicketQuery,
-    sight: &Reach<'_>,
+    sight: &PermittedLocks<'_>,
     now: ClusterTime,
 ) -> TicketPage {
-    let reader = Reader::new(machine, zone, sight, now);
-    Progress::at_once(|progress, budget| reader.waiting(query, progress, budget))
+    let reader = QueryReader::new(machine, zone, sight, now);
+    QueryProgress::at_once(|progress, budget| reader.waiting(query, progress, budget))
 }
 
 /// A machine in which these locks are held for ten seconds.
@@ -49,8 +49,8 @@ fn acquire(seq: u64, path: &str, mode: Mode, ttl_ms: u64) -> Bytes {
     let acquire = Acquire {
         holder: Bytes::from_static(b"h"),
         ..Acquire::of(
-            Parts::one(Key::from_text(path).unwrap(), mode),
-            Life::Lease { ttl_ms },
+            LockSet::one(Key::from_text(path).unwrap(), mode),
+            Lifetime::Lease { ttl_ms },
         )
     };
     command(seq, Operation::Acquire(acquire))
@@ -61,7 +61,7 @@ pub(super) fn command(seq: u64, operation: Operation) -> Bytes {
         validity: Validity::ALWAYS,
         zone: ZoneId::new(0),
         principal: Bytes::new(),
-        client: Client::None,
+        client: RetryIdentity::None,
         command_id: CommandId {
             node: NodeId::new(1),
             boot: Boot::new(1),
@@ -151,8 +151,8 @@ fn the_longest_queue_is_first_where_that_is_asked() {
             holder: Bytes::from_static(b"h"),
             wait_ms: 60_000,
             ..Acquire::of(
-                Parts::one(Key::from_path(path).unwrap(), Mode::Exclusive),
-                Life::Lease { ttl_ms: 60_000 },
+                LockSet::one(Key::from_path(path).unwrap(), Mode::Exclusive),
+                Lifetime::Lease { ttl_ms: 60_000 },
             )
         };
         command(seq, Operation::Acquire(acquire))
@@ -341,7 +341,7 @@ fn a_roster_is_in_order_and_pages_follow_each_other() {
             &machine,
             ZoneId::new(0),
             &query,
-            &Reach::ALL,
+            &PermittedLocks::ALL,
             ClusterTime::ZERO,
         );
         let names = page.sessions.iter().map(|view| view.identifier.clone());
@@ -357,8 +357,8 @@ fn a_roster_is_in_order_and_pages_follow_each_other() {
 #[test]
 fn waiters_are_listed_oldest_first() {
     let take = |seq, name: &str, wait_ms| {
-        let parts = Parts::one(Key::from_text(name).unwrap(), Mode::Exclusive);
-        let life = Life::Lease { ttl_ms: 60_000 };
+        let parts = LockSet::one(Key::from_text(name).unwrap(), Mode::Exclusive);
+        let life = Lifetime::Lease { ttl_ms: 60_000 };
         let acquire = Acquire {
             holder: alloc::format!("{seq}").into(),
             wait_ms,
@@ -387,7 +387,7 @@ fn waiters_are_listed_oldest_first() {
             &machine,
             ZoneId::new(0),
             &query,
-            &Reach::ALL,
+            &PermittedLocks::ALL,
             ClusterTime::ZERO,
         );
         let rows = page.claims.iter().map(|claim| {
@@ -420,7 +420,7 @@ fn waiters_are_listed_oldest_first() {
         &machine,
         ZoneId::new(0),
         &query,
-        &Reach::ALL,
+        &PermittedLocks::ALL,
         ClusterTime::ZERO,
     );
     assert_eq!((page.claims.len(), page.more), (2, false));
@@ -434,8 +434,8 @@ fn a_waiter_is_listed_with_its_blockers() {
             holder: alloc::format!("{seq}").into(),
             wait_ms,
             ..Acquire::of(
-                Parts::alike(keys, Mode::Exclusive).unwrap(),
-                Life::Lease { ttl_ms: 60_000 },
+                LockSet::alike(keys, Mode::Exclusive).unwrap(),
+                Lifetime::Lease { ttl_ms: 60_000 },
             )
         };
         command(seq, Operation::Acquire(acquire))
@@ -454,7 +454,7 @@ fn a_waiter_is_listed_with_its_blockers() {
         &machine,
         ZoneId::new(0),
         &query,
-        &Reach::ALL,
+        &PermittedLocks::ALL,
         ClusterTime::ZERO,
     );
     let rows = page.claims.iter().map(|view| {
@@ -491,10 +491,10 @@ fn a_session_hears_of_all_that_it_waits_with() {
     };
     let names = (0..15).map(|at| alloc::format!("{}{at}", "n".repeat(1_000)));
     let keys = names.map(|name| Key::from_path(&name).unwrap());
-    let parts = Parts::alike(keys, Mode::Exclusive).unwrap();
+    let parts = LockSet::alike(keys, Mode::Exclusive).unwrap();
     let acquire = Operation::Acquire(Acquire {
         wait_ms: 60_000,
-        ..Acquire::of(parts, Life::Lease { ttl_ms: 60_000 })
+        ..Acquire::of(parts, Lifetime::Lease { ttl_ms: 60_000 })
     });
     let mut machine = applied(&[command(1, open), command(2, acquire.clone())]);
     let (zone, all) = (
@@ -504,11 +504,18 @@ fn a_session_hears_of_all_that_it_waits_with() {
             ..SessionQuery::default()
         },
     );
-    let session =
-        sessions(&machine, zone, &all, &Reach::ALL, ClusterTime::ZERO).sessions[0].session;
+    let session = sessions(
+        &machine,
+        zone,
+        &all,
+        &PermittedLocks::ALL,
+        ClusterTime::ZERO,
+    )
+    .sessions[0]
+        .session;
     let claims = (1..=40).map(|seq| {
         let claim = Command {
-            client: Client::Session {
+            client: RetryIdentity::Session {
                 id: session,
                 seq: RequestSeq::new(seq),
                 done_through: RequestSeq::default(),
@@ -523,8 +530,9 @@ fn a_session_hears_of_all_that_it_waits_with() {
         &claims.collect::<Vec<_>>(),
     );
     machine.apply(Slot::new(2), &entry, &mut Vec::new());
-    let (sight, first) = (Reach::ALL, (session, Fence::default()));
-    let reader = Reader::new(&machine, zone, &sight, ClusterTime::ZERO);
-    let of = Progress::at_once(|progress, budget| reader.session_contents(first, progress, budget));
+    let (sight, first) = (PermittedLocks::ALL, (session, Fence::default()));
+    let reader = QueryReader::new(&machine, zone, &sight, ClusterTime::ZERO);
+    let of =
+        QueryProgress::at_once(|progress, budget| reader.session_contents(first, progress, budget));
     assert_eq!(of.unwrap().waiting.len(), 40);
 }

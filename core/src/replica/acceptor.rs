@@ -4,10 +4,10 @@
 //! written (rule 3), so no durable record carries a higher ballot.
 
 use super::log::{MemoryLog, OpenSlot};
-use super::message::{Message, Report};
+use super::message::{AcceptedReport, Message};
 use super::quorum::PromisePart;
 use super::record::Record;
-use super::{Effect, Replica, Role, Until};
+use super::{DurabilityBarrier, Effect, Replica, Role};
 use crate::base::ids::{Ballot, Epoch, NodeId, RecordNo, Slot};
 use crate::base::limits::RANK_DELAY;
 use crate::base::time::HostTime;
@@ -37,9 +37,9 @@ struct SentPromisePart {
     bytes_max: usize,
 }
 
-/// The fields of an `Accept` message without its entries.
+/// The fields of an `AcceptHeader` message without its entries.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Accept {
+pub(super) struct AcceptHeader {
     pub(super) ballot: Ballot,
     pub(super) base: Slot,
     pub(super) first: Slot,
@@ -48,7 +48,7 @@ pub(super) struct Accept {
 
 /// The slot up to which the log is accepted under one ballot, without a gap above its base.
 #[derive(Clone, Copy, Debug, Default)]
-struct Frontier {
+struct AcceptFrontier {
     ballot: Ballot,
     base: Slot,
     upto: Slot,
@@ -58,7 +58,7 @@ struct Frontier {
 pub(super) struct Acceptor {
     promised: Ballot,
     durable: Ballot,
-    frontier: Frontier,
+    frontier: AcceptFrontier,
     /// The last record that an `Accepted` message may rely on.
     record: RecordNo,
     /// The highest ballot of this epoch that this server heard of. A new ballot must be above it.
@@ -222,7 +222,7 @@ impl Replica {
             out.push(Effect::Send {
                 to: from,
                 message,
-                until: Until::Promise(ballot),
+                until: DurabilityBarrier::Promise(ballot),
             });
         }
     }
@@ -241,7 +241,7 @@ impl Replica {
             }
             // A decided entry outranks anything else that was accepted for its slot.
             let ballot = open.ballot.unwrap_or(self.acceptor.promised);
-            reports.push(Report {
+            reports.push(AcceptedReport {
                 slot,
                 ballot,
                 entry: open.entry.clone(),
@@ -260,7 +260,7 @@ impl Replica {
     pub(super) fn on_accept(
         &mut self,
         from: NodeId,
-        accept: Accept,
+        accept: AcceptHeader,
         entries: Vec<Entry>,
         out: &mut Vec<Effect>,
     ) {
@@ -315,7 +315,7 @@ impl Replica {
     /// Otherwise the server would seem to have lost them after a restart.
     fn meet_frontier(&mut self, ballot: Ballot, base: Slot, out: &mut Vec<Effect>) {
         if self.acceptor.frontier.ballot != ballot {
-            self.acceptor.frontier = Frontier {
+            self.acceptor.frontier = AcceptFrontier {
                 ballot,
                 base,
                 upto: base,
@@ -333,7 +333,12 @@ impl Replica {
 
     /// Accepts the new entries in order. Returns false if the ballot has two values for a slot, or
     /// if its leader was replaced.
-    fn accept_all(&mut self, accept: Accept, entries: Vec<Entry>, out: &mut Vec<Effect>) -> bool {
+    fn accept_all(
+        &mut self,
+        accept: AcceptHeader,
+        entries: Vec<Entry>,
+        out: &mut Vec<Effect>,
+    ) -> bool {
         let mut slot = accept.first;
         for entry in entries {
             if !is_sign_of(accept.ballot, slot, &entry) {
@@ -431,9 +436,9 @@ impl Replica {
     }
 
     pub(super) fn say_accepted(&mut self, out: &mut Vec<Effect>) {
-        let Frontier { ballot, upto, .. } = self.acceptor.frontier;
+        let AcceptFrontier { ballot, upto, .. } = self.acceptor.frontier;
         if ballot == self.acceptor.promised && ballot.node != self.config.me() {
-            let until = Until::Record(self.acceptor.record);
+            let until = DurabilityBarrier::Record(self.acceptor.record);
             let message = Message::Accepted { ballot, upto };
             out.push(Effect::Send {
                 to: ballot.node,
@@ -446,7 +451,7 @@ impl Replica {
     /// Acknowledges again after catching up, which may have moved the frontier. The leader waits
     /// for that.
     pub(super) fn say_caught_up(&mut self, out: &mut Vec<Effect>) {
-        let Frontier { ballot, base, .. } = self.acceptor.frontier;
+        let AcceptFrontier { ballot, base, .. } = self.acceptor.frontier;
         let is_ours = ballot == self.acceptor.durable && ballot != Ballot::ZERO;
         if is_ours && !self.is_between_epochs() {
             self.meet_frontier(ballot, base, out);
@@ -471,7 +476,7 @@ impl Replica {
             out.push(Effect::Send {
                 to,
                 message,
-                until: Until::Promise(promised),
+                until: DurabilityBarrier::Promise(promised),
             });
         }
     }

@@ -4,7 +4,7 @@ use crate::base::limits;
 
 /// The upper bounds of a replica's queues and frames. All servers of a cluster have the same.
 #[derive(Clone, Copy, Debug)]
-pub struct Bounds {
+pub struct ReplicaBounds {
     /// Slots that a leader may have proposed and not yet decided; at least 1.
     pub open_slots: usize,
     /// Bytes that a leader may have proposed and not yet decided; at least 1.
@@ -21,7 +21,7 @@ pub struct Bounds {
     pub streak_to_defer: u32,
 }
 
-impl Default for Bounds {
+impl Default for ReplicaBounds {
     fn default() -> Self {
         Self {
             open_slots: limits::OPEN_SLOTS_MAX,

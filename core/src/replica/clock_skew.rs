@@ -37,7 +37,7 @@ struct ClockSample {
 /// Clocks observed since `since`. All clocks are compared between the same two rounds, because this
 /// server's own clock, which measures the time between them, may be the wrong one.
 #[derive(Clone, Debug, Default)]
-pub(super) struct ClockWatch {
+pub(super) struct SkewDetector {
     since: HostTime,
     first: Option<ClockSample>,
     last: Option<ClockSample>,
@@ -46,7 +46,7 @@ pub(super) struct ClockWatch {
     restarted: BTreeSet<NodeId>,
 }
 
-impl ClockWatch {
+impl SkewDetector {
     pub(super) fn new(now: HostTime) -> Self {
         Self {
             since: now,

@@ -1,7 +1,7 @@
 //! The actions that a replica asks its host for.
 
-use super::leader::transfer::Why;
-use super::message::{Message, Refused};
+use super::leader::transfer::TransferReason;
+use super::message::{Message, ProposalRefusal};
 use super::record::Record;
 use crate::base::ids::{Ballot, NodeId, RecordNo, Slot, SnapshotId, TraceId};
 use crate::base::time::ClusterTime;
@@ -12,7 +12,7 @@ use core::time::Duration;
 
 /// What must be durable before a message may be sent.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Until {
+pub enum DurabilityBarrier {
     /// Nothing: the message states nothing that a crash could undo.
     Now,
     /// This record of the log.
@@ -46,7 +46,7 @@ pub enum Effect {
         /// The message.
         message: Message,
         /// What must be durable first.
-        until: Until,
+        until: DurabilityBarrier,
     },
     /// Write a record to the log.
     Append {
@@ -96,7 +96,7 @@ pub enum Effect {
         /// The numbers of the proposals.
         numbers: Vec<u64>,
         /// The reason.
-        reason: Refused,
+        reason: ProposalRefusal,
     },
     /// These proposals of this server were never sent, because there is no leader.
     Unsent {
@@ -136,7 +136,7 @@ pub enum Effect {
         /// The successor.
         to: NodeId,
         /// The reason for the transfer.
-        why: Why,
+        why: TransferReason,
     },
     /// A leader transfer failed, and this server goes on leading. No server is fit, or the
     /// successor did not take over in time.
@@ -173,7 +173,7 @@ pub enum Effect {
 impl Effect {
     /// Sends a message at once, because it states nothing that a crash could undo.
     pub(super) const fn send(to: NodeId, message: Message) -> Self {
-        let until = Until::Now;
+        let until = DurabilityBarrier::Now;
         Self::Send { to, message, until }
     }
 }

@@ -1,13 +1,13 @@
 //! When to suspect a leader, and which server stands first (rules 25 to 27).
 
-use super::message::{Beat, TimeHeard};
+use super::message::{LeaderBeat, ObservedTime};
 use super::{Effect, Peer, Replica, Role};
 use crate::base::ids::{Ballot, Epoch, NodeId};
 use crate::base::limits::{CHECK_QUORUM, DISK_PATIENCE, ELECTION_TIMEOUT, RANK_DELAY};
 use crate::base::rng::Rng;
 use crate::base::time::{ClusterTime, HostTime};
 use alloc::vec::Vec;
-use candidate::{Polling, Preparing};
+use candidate::{PreVoteRound, Preparing};
 use core::cmp::Reverse;
 use core::time::Duration;
 
@@ -28,7 +28,7 @@ const STEP_ASIDE: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct ElectionState {
-    freshest: Beat,
+    freshest: LeaderBeat,
     heard_at: HostTime,
     suspect: bool,
     /// Whether this server never promised a ballot and never heard of a leader. It then suspects at
@@ -38,7 +38,7 @@ pub(super) struct ElectionState {
     /// ago or its own attempt failed.
     patient_until: HostTime,
     jitter: Duration,
-    heard: TimeHeard,
+    heard: ObservedTime,
     /// The latest stamp of a decided entry. Agreed time has come this far under any leader.
     settled: ClusterTime,
 }
@@ -52,7 +52,7 @@ impl ElectionState {
             heard_at: now,
             is_new: promised == Ballot::ZERO,
             patient_until: now,
-            heard: TimeHeard {
+            heard: ObservedTime {
                 ballot: followed,
                 stamp: ClusterTime::ZERO,
             },
@@ -60,13 +60,13 @@ impl ElectionState {
         }
     }
 
-    pub(super) const fn freshest(&self) -> Beat {
+    pub(super) const fn freshest(&self) -> LeaderBeat {
         self.freshest
     }
 
     /// The latest agreed time that this server may report to a candidate.
-    pub(super) fn heard(&self) -> TimeHeard {
-        TimeHeard {
+    pub(super) fn heard(&self) -> ObservedTime {
+        ObservedTime {
             stamp: self.heard.stamp.max(self.settled),
             ..self.heard
         }
@@ -86,7 +86,7 @@ impl ElectionState {
     /// gone on alone for a while.
     pub(super) fn accepted(&mut self, ballot: Ballot, stamp: ClusterTime) {
         if ballot > self.heard.ballot {
-            self.heard = TimeHeard { ballot, stamp };
+            self.heard = ObservedTime { ballot, stamp };
             self.hear(self.freshest);
         }
         self.heard.stamp = self.heard.stamp.max(stamp);
@@ -95,7 +95,7 @@ impl ElectionState {
     /// Takes the time from the leader that this server accepts from, and from no other. Another
     /// leader's log may lack entries that a quorum with this server would find, and its time
     /// belongs to its log.
-    fn hear(&mut self, beat: Beat) {
+    fn hear(&mut self, beat: LeaderBeat) {
         if beat.ballot == self.heard.ballot {
             self.heard.stamp = self.heard.stamp.max(beat.stamp);
         }
@@ -137,8 +137,8 @@ impl ElectionState {
     /// the leader followed before does not count here. Time goes on from the stop-sign, which every
     /// server in the epoch has.
     pub(super) fn begin_epoch(&mut self, epoch: Epoch, now: HostTime, goes_on: bool) {
-        self.freshest = Beat::default();
-        self.heard = TimeHeard {
+        self.freshest = LeaderBeat::default();
+        self.heard = ObservedTime {
             ballot: Ballot::opening(epoch),
             stamp: ClusterTime::ZERO,
         };
@@ -149,7 +149,7 @@ impl ElectionState {
 
     /// Notes a beat if it is new, and returns whether it is. A repeated beat is no evidence:
     /// otherwise two followers would keep a dead leader alive by telling each other (F10a).
-    fn note(&mut self, beat: Beat, now: HostTime) -> bool {
+    fn note(&mut self, beat: LeaderBeat, now: HostTime) -> bool {
         let is_news = (beat.ballot, beat.beat) > (self.freshest.ballot, self.freshest.beat);
         if is_news {
             self.freshest = beat;
@@ -162,7 +162,7 @@ impl ElectionState {
 }
 
 impl Replica {
-    pub(super) fn note_beat(&mut self, beat: Beat, out: &mut Vec<Effect>) {
+    pub(super) fn note_beat(&mut self, beat: LeaderBeat, out: &mut Vec<Effect>) {
         self.election.hear(beat);
         // A leader below this server's promise can no longer count on this server, so its beat is
         // no evidence.
@@ -299,7 +299,7 @@ impl Replica {
 
     fn poll(&mut self, out: &mut Vec<Effect>) {
         let until = self.now.plus(TRY);
-        self.role = Role::Polling(Polling::new(self.next_ballot(), until));
+        self.role = Role::Polling(PreVoteRound::new(self.next_ballot(), until));
         self.ask_votes(out);
     }
 

@@ -18,14 +18,14 @@
 //! memberships into one instance of Paxos, where each count has to know which one applies. An alpha
 //! window (Lamport 2001, §3) has two live configurations in phase 1.
 
-use super::fitness::Space;
-use super::leader::Leading;
+use super::fitness::DiskSpace;
+use super::leader::LeaderState;
 use super::quorum::reached;
 use super::{Effect, Replica, Role};
 use crate::base::ids::{Ballot, RecordNo, Slot};
 use crate::base::limits::{CHECK_QUORUM, OPEN_SLOTS_MAX};
 use crate::base::time::HostTime;
-use crate::config::{Membership, Shared};
+use crate::config::{Membership, SharedConfig};
 use crate::entry::{Entry, EntryKind};
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -68,7 +68,7 @@ struct EndedEpoch {
 
 /// A leader's progress in ending its epoch.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Ending {
+pub(super) enum EpochEndPhase {
     /// The leader does not try to end the epoch before this time.
     NotBefore(HostTime),
     /// The leader proposes nothing more and waits for the next voters, at most until this time.
@@ -77,18 +77,18 @@ pub(super) enum Ending {
     Signed,
 }
 
-impl Ending {
+impl EpochEndPhase {
     /// Whether the leader holds proposals back because its epoch ends.
     pub(super) const fn holds(self) -> bool {
         matches!(self, Self::Waits(_) | Self::Signed)
     }
 }
 
-impl Leading {
+impl LeaderState {
     /// Postpones the end of the epoch, because the next voters were not ready in time.
     fn rest_from_ending(&mut self, now: HostTime) {
         let rest = self.ending_rest.max(REST);
-        self.ending = Ending::NotBefore(now.plus(rest));
+        self.ending = EpochEndPhase::NotBefore(now.plus(rest));
         self.ending_rest = (rest * 2).min(REST_MAX);
     }
 }
@@ -102,7 +102,7 @@ impl Replica {
 
     /// Ends the epoch if `shared` asks for other voters and these are ready. `applied` is the last
     /// slot whose effect `shared` includes.
-    pub fn change_voters(&mut self, shared: &Shared, applied: Slot, out: &mut Vec<Effect>) {
+    pub fn change_voters(&mut self, shared: &SharedConfig, applied: Slot, out: &mut Vec<Effect>) {
         let now = self.now;
         let me = self.config.me();
         let own = self
@@ -112,7 +112,7 @@ impl Replica {
             return;
         };
         let is_free = leading.has_started() && leading.hand_over.is_none();
-        let is_free = is_free && self.space != Space::Full;
+        let is_free = is_free && self.space != DiskSpace::Full;
         if !is_free || shared.epoch() != self.config.epoch() {
             return;
         }
@@ -129,7 +129,7 @@ impl Replica {
         };
         // A server that is down would still count in the next epoch, and one more failure would
         // stop the cluster.
-        let is_heard = |leading: &Leading, node| {
+        let is_heard = |leading: &LeaderState, node| {
             let heard_at = peers.get(&node).and_then(|peer| peer.heard_at);
             // An acknowledgement in this leadership shows that the server answered since it began.
             let has_said = leading.acked(node, me) > Slot::new(0);
@@ -144,17 +144,19 @@ impl Replica {
                 && leading.lag(node).is_some_and(|lag| lag <= lag_max)
         };
         let Some(next) = shared.next_membership(last.next(), ready) else {
-            if matches!(leading.ending, Ending::Waits(_)) {
+            if matches!(leading.ending, EpochEndPhase::Waits(_)) {
                 leading.rest_from_ending(now);
             }
             return;
         };
         match leading.ending {
-            Ending::Signed => return,
-            Ending::NotBefore(at) if now < at => return,
-            Ending::NotBefore(_) => leading.ending = Ending::Waits(now.plus(PATIENCE)),
-            Ending::Waits(until) if now >= until => return leading.rest_from_ending(now),
-            Ending::Waits(_) => {}
+            EpochEndPhase::Signed => return,
+            EpochEndPhase::NotBefore(at) if now < at => return,
+            EpochEndPhase::NotBefore(_) => {
+                leading.ending = EpochEndPhase::Waits(now.plus(PATIENCE))
+            }
+            EpochEndPhase::Waits(until) if now >= until => return leading.rest_from_ending(now),
+            EpochEndPhase::Waits(_) => {}
         }
         let has = |node| {
             if has_base(node) && is_heard(leading, node) {
@@ -183,7 +185,7 @@ impl Replica {
         let Role::Leading(leading) = &mut self.role else {
             return;
         };
-        leading.ending = Ending::Signed;
+        leading.ending = EpochEndPhase::Signed;
         let stamp = leading.stamp(now);
         let entry = Entry::new(EntryKind::Stop, stamp, &[next.encode()]);
         let slot = self.propose_entry(entry, out);

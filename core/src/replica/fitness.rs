@@ -27,7 +27,7 @@ const MEAN_OVER: u32 = 8;
 // The order of the variants is their number on the wire. New ones go to the end.
 /// The free space on a server's disk, as its host judges it.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq, Serialize, Deserialize)]
-pub enum Space {
+pub enum DiskSpace {
     /// Enough to take new work.
     #[default]
     Enough,
@@ -46,7 +46,7 @@ pub struct Fitness {
     /// Whether a majority, including this server, answers it.
     pub hears_quorum: bool,
     /// The free space on its disk.
-    pub space: Space,
+    pub space: DiskSpace,
     /// Whether it is about to stop.
     pub stops: bool,
     /// The recent time that its disk takes to make a record durable, or for which a read has hung, in
@@ -57,7 +57,7 @@ pub struct Fitness {
 impl Fitness {
     /// Whether the server can lead well, as far as it knows.
     pub(super) fn is_fit(self) -> bool {
-        self.hears_quorum && self.space == Space::Enough && !self.stops
+        self.hears_quorum && self.space == DiskSpace::Enough && !self.stops
     }
 
     pub(super) fn is_slow_beside(self, other: Self) -> bool {
@@ -77,7 +77,7 @@ impl Fitness {
 
 /// The latency of this server's disk, measured for one record at a time.
 #[derive(Clone, Debug, Default)]
-pub(super) struct DiskPace {
+pub(super) struct DiskLatency {
     probe: Option<(RecordNo, HostTime)>,
     mean: Duration,
     /// The last sample if the disk hung for it, and otherwise zero. The mean needs many samples to
@@ -87,7 +87,7 @@ pub(super) struct DiskPace {
     reads_since: Option<HostTime>,
 }
 
-impl DiskPace {
+impl DiskLatency {
     pub(super) fn appended(&mut self, record: RecordNo, now: HostTime) {
         self.probe.get_or_insert((record, now));
     }
@@ -141,9 +141,9 @@ impl DiskPace {
 
 impl Replica {
     /// Takes the host's report on the free space of its disk.
-    pub fn on_space(&mut self, space: Space) {
+    pub fn on_space(&mut self, space: DiskSpace) {
         self.space = space;
-        if space != Space::Enough {
+        if space != DiskSpace::Enough {
             self.unpin_snapshots();
         }
     }
@@ -160,13 +160,13 @@ impl Replica {
     }
 
     /// The free space on this server's disk, as its host reported it last.
-    pub const fn space(&self) -> Space {
+    pub const fn space(&self) -> DiskSpace {
         self.space
     }
 
     /// Whether this server's disk takes no more records. Records that are appended anyway wait.
     pub(super) fn is_full(&self) -> bool {
-        self.space == Space::Full
+        self.space == DiskSpace::Full
     }
 
     /// This server's own fitness, for its pongs.

@@ -2,7 +2,7 @@
 //! agreed time.
 
 use super::fitness::Fitness;
-use super::message::{Beat, Message};
+use super::message::{LeaderBeat, Message};
 use super::quorum::reached;
 use super::{Effect, Replica, Role};
 use crate::base::ids::{Ballot, Boot, NodeId, Slot};
@@ -19,20 +19,20 @@ const REMEMBERED: usize = 64;
 pub(super) struct Pong {
     pub(super) round: u64,
     pub(super) promised: Ballot,
-    pub(super) beat: Beat,
+    pub(super) beat: LeaderBeat,
     pub(super) decided: Slot,
     pub(super) clock_ns: u64,
     pub(super) fitness: Fitness,
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Rounds {
+pub(super) struct PingRounds {
     round: u64,
     sent: VecDeque<(u64, HostTime)>,
     next_at: HostTime,
 }
 
-impl Rounds {
+impl PingRounds {
     /// Starts counting at a number that no other start of this server uses, so that a late answer
     /// to an earlier start confirms nothing.
     pub(super) fn new(boot: Boot, now: HostTime) -> Self {
@@ -101,7 +101,7 @@ impl Replica {
         &mut self,
         from: NodeId,
         round: u64,
-        beat: Beat,
+        beat: LeaderBeat,
         decided: Slot,
         out: &mut Vec<Effect>,
     ) {

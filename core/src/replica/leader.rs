@@ -9,13 +9,13 @@ pub(super) mod read_index;
 mod replication;
 pub mod transfer;
 
-use super::clock_skew::ClockWatch;
-use super::epochs::Ending;
-use super::fitness::Space;
+use super::clock_skew::SkewDetector;
+use super::epochs::EpochEndPhase;
+use super::fitness::DiskSpace;
 use super::log::MemoryLog;
-use super::message::Beat;
+use super::message::LeaderBeat;
 use super::quorum::{PromiseQuorum, reached};
-use super::{Bounds, Effect, Replica, Role};
+use super::{Effect, Replica, ReplicaBounds, Role};
 use crate::base::ids::{Ballot, NodeId, RecordNo, Slot, TraceId};
 use crate::base::limits::{
     CHECK_QUORUM, COMMIT_STALL, DISK_PATIENCE, ELECTION_TIMEOUT, GROUP_ENTRIES_MAX,
@@ -27,12 +27,12 @@ use agreed_clock::AgreedClock;
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
-use batching::Gathering;
+use batching::BatchingStats;
 use core::time::Duration;
-use higher_ballot::Outranked;
+use higher_ballot::HigherPromise;
 pub(super) use proposal_queue::LaneAndCost;
 use proposal_queue::ProposalQueue;
-use replication::Progress;
+use replication::FollowerProgress;
 use transfer::{LeaderTransfer, SETTLE};
 
 /// A proposed slot that is not decided.
@@ -57,7 +57,7 @@ struct UnsyncedAccept {
 
 /// A leader. Only a [`PromiseQuorum`] makes one.
 #[derive(Clone, Debug)]
-pub(super) struct Leading {
+pub(super) struct LeaderState {
     ballot: Ballot,
     base: Slot,
     pub(super) since: HostTime,
@@ -71,9 +71,9 @@ pub(super) struct Leading {
     own_acked: Slot,
     proposed: VecDeque<ProposedSlot>,
     proposed_bytes: usize,
-    progress: BTreeMap<NodeId, Progress>,
+    progress: BTreeMap<NodeId, FollowerProgress>,
     queue: ProposalQueue,
-    gathering: Gathering,
+    gathering: BatchingStats,
     /// Whether the node wants an entry even without commands, because agreed time must be written.
     wants_entry: bool,
     /// Whether the node has decided entries to apply first.
@@ -81,16 +81,16 @@ pub(super) struct Leading {
     /// Since when commands wait, and no entry could be proposed.
     blocked_since: Option<HostTime>,
     pub(super) clock: AgreedClock,
-    pub(super) clocks: ClockWatch,
+    pub(super) clocks: SkewDetector,
     /// The progress in ending the epoch.
-    pub(super) ending: Ending,
+    pub(super) ending: EpochEndPhase,
     /// How long the leader serves after the next failed attempt to end the epoch.
     pub(super) ending_rest: Duration,
     /// The leader transfer in progress.
     pub(super) hand_over: Option<LeaderTransfer>,
     /// When the leader next looks for a better one.
     pub(super) hand_over_after: HostTime,
-    outranked: Option<Outranked>,
+    outranked: Option<HigherPromise>,
     /// How long a proposal may stay open, or unsynced here.
     stall_after: Duration,
     beats: u64,
@@ -98,7 +98,7 @@ pub(super) struct Leading {
     confirmed_round: u64,
 }
 
-impl Leading {
+impl LeaderState {
     /// The number of commands that wait for a slot.
     pub(super) const fn waiting(&self) -> usize {
         self.queue.len()
@@ -112,7 +112,7 @@ impl Leading {
         round: u64,
     ) -> Self {
         let base = evidence.base();
-        let progress = |peer| (peer, Progress::from(base.next()));
+        let progress = |peer| (peer, FollowerProgress::from(base.next()));
         Self {
             ballot: evidence.ballot(),
             base,
@@ -126,13 +126,13 @@ impl Leading {
             proposed_bytes: 0,
             progress: peers.map(progress).collect(),
             queue: ProposalQueue::default(),
-            gathering: Gathering::default(),
+            gathering: BatchingStats::default(),
             wants_entry: false,
             is_held: false,
             blocked_since: None,
             clock,
-            clocks: ClockWatch::new(since),
-            ending: Ending::NotBefore(since),
+            clocks: SkewDetector::new(since),
+            ending: EpochEndPhase::NotBefore(since),
             ending_rest: Duration::ZERO,
             hand_over: None,
             hand_over_after: since.plus(SETTLE),
@@ -174,9 +174,9 @@ impl Leading {
         self.clock.read(now)
     }
 
-    pub(super) fn beat(&mut self, now: HostTime) -> Beat {
+    pub(super) fn beat(&mut self, now: HostTime) -> LeaderBeat {
         self.beats += 1;
-        Beat {
+        LeaderBeat {
             ballot: self.ballot,
             beat: self.beats,
             stamp: self.clock.read(now),
@@ -228,7 +228,7 @@ impl Leading {
 
     /// Whether another slot may be proposed. Nothing is proposed beyond the window, without a
     /// majority, during a leader transfer, or while the epoch ends.
-    fn may_propose(&self, now: HostTime, bounds: &Bounds) -> bool {
+    fn may_propose(&self, now: HostTime, bounds: &ReplicaBounds) -> bool {
         !self.is_held
             && self.hand_over.is_none()
             && !self.ending.holds()
@@ -271,7 +271,7 @@ impl Leading {
     pub(super) fn meet_peers(&mut self, all: &[NodeId]) {
         self.progress.retain(|node, _| all.contains(node));
         for node in all {
-            let fresh = || Progress::from(self.next);
+            let fresh = || FollowerProgress::from(self.next);
             self.progress.entry(*node).or_insert_with(fresh);
         }
     }
@@ -328,7 +328,7 @@ impl Replica {
     /// The slot up to which this server knows that everything is decided. A leader may know it
     /// before it has the values.
     pub(super) fn commit(&self) -> Slot {
-        let commit = self.role.leading().map(Leading::commit);
+        let commit = self.role.leading().map(LeaderState::commit);
         commit.unwrap_or_default().max(self.log.decided())
     }
 
@@ -381,7 +381,7 @@ impl Replica {
         let stamp = evidence.stamp().max(self.election.settled());
         let clock = AgreedClock::new(stamp, sent, self.now);
         let peers = self.config.peers();
-        let leading = Leading::new(evidence, peers, clock, self.now, self.rounds.round());
+        let leading = LeaderState::new(evidence, peers, clock, self.now, self.rounds.round());
         for peer in self.peers.values_mut() {
             peer.confirmed = 0;
         }
@@ -401,7 +401,7 @@ impl Replica {
         if let Role::Leading(leading) = &mut self.role {
             match start {
                 Some(start) => leading.start = start,
-                None => leading.ending = Ending::Signed,
+                None => leading.ending = EpochEndPhase::Signed,
             }
         }
         self.start_round(out);
@@ -436,7 +436,7 @@ impl Replica {
                 return;
             };
             let has_work = leading.wants_entry || !leading.queue.is_empty();
-            let may = leading.may_propose(self.now, &self.bounds) && self.space != Space::Full;
+            let may = leading.may_propose(self.now, &self.bounds) && self.space != DiskSpace::Full;
             let gathers = proposed == 0 && leading.gathers_until(self.now).is_some();
             if !has_work || !may || leading.own.len() > proposed || gathers {
                 if !leading.queue.is_empty() {

@@ -6,12 +6,12 @@
 //! kept for followers that lag
 //! ```
 
-use super::memory_use::Load;
+use super::memory_use::QueueUsage;
 use super::record::RecoveredEntry;
 use crate::base::ids::{Ballot, Slot};
 use crate::base::limits::{WINDOW_BYTES_MAX, WINDOW_SLOTS_MAX};
 use crate::config::Membership;
-use crate::entry::{Entry, EntryKind, Start};
+use crate::entry::{Entry, EntryKind, LeadershipStart};
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 
@@ -25,14 +25,14 @@ pub(super) struct OpenSlot {
 
 /// Limits for the decided entries that stay in memory for followers that lag a little.
 #[derive(Clone, Copy, Debug)]
-pub struct Window {
+pub struct LogWindow {
     /// The largest number of entries.
     pub slots_max: usize,
     /// The largest total size of the entries in bytes.
     pub bytes_max: usize,
 }
 
-impl Default for Window {
+impl Default for LogWindow {
     fn default() -> Self {
         Self {
             slots_max: WINDOW_SLOTS_MAX,
@@ -44,14 +44,14 @@ impl Default for Window {
 #[derive(Clone, Debug, Default)]
 pub(super) struct MemoryLog {
     decided: Slot,
-    bounds: Window,
+    bounds: LogWindow,
     window: VecDeque<Entry>,
     window_bytes: usize,
     open: BTreeMap<Slot, OpenSlot>,
     /// The last decided stop-sign, until [`Self::take_stop`] takes it.
     stop: Option<Entry>,
     /// The latest leader whose `LeaderStart` was ever in this log.
-    started: Start,
+    started: LeadershipStart,
 }
 
 impl MemoryLog {
@@ -81,14 +81,14 @@ impl MemoryLog {
         log
     }
 
-    pub(super) fn bound_window(&mut self, bounds: Window) {
+    pub(super) fn bound_window(&mut self, bounds: LogWindow) {
         self.bounds = bounds;
         self.trim();
     }
 
     /// Removes the oldest decided entries from memory when there are too many.
     fn trim(&mut self) {
-        let Window {
+        let LogWindow {
             slots_max,
             bytes_max,
         } = self.bounds;
@@ -118,11 +118,11 @@ impl MemoryLog {
     }
 
     /// The number and the bytes of decided entries in memory, with their limits.
-    pub(super) fn window_load(&self) -> (Load, Load) {
+    pub(super) fn window_load(&self) -> (QueueUsage, QueueUsage) {
         let (slots, bytes) = (self.window.len(), self.window_bytes);
         (
-            Load::of("decided slots in memory", slots, self.bounds.slots_max),
-            Load::of("decided bytes in memory", bytes, self.bounds.bytes_max),
+            QueueUsage::of("decided slots in memory", slots, self.bounds.slots_max),
+            QueueUsage::of("decided bytes in memory", bytes, self.bounds.bytes_max),
         )
     }
 
@@ -157,12 +157,12 @@ impl MemoryLog {
     }
 
     /// The latest leader whose `LeaderStart` this server knows from a log.
-    pub(super) const fn started(&self) -> Start {
+    pub(super) const fn started(&self) -> LeadershipStart {
         self.started
     }
 
     /// Notes the start of a leader in this log or in one that it continues.
-    pub(super) fn hear_start(&mut self, start: Option<Start>) {
+    pub(super) fn hear_start(&mut self, start: Option<LeadershipStart>) {
         self.started = self.started.max(start.unwrap_or_default());
     }
 

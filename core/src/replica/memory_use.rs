@@ -1,14 +1,14 @@
 //! How full a replica's queues and its log in memory are.
 
 use super::acceptor::HINT_SLOTS;
-use super::{Bounds, Leading, Replica};
+use super::{LeaderState, Replica, ReplicaBounds};
 use crate::base::limits::{SNAPSHOT_CHUNKS_OPEN, with_reserve};
 use alloc::vec;
 use alloc::vec::Vec;
 
 /// The fill level of one queue or table, and its limit.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Load {
+pub struct QueueUsage {
     /// The name of the queue or table.
     pub what: &'static str,
     /// The current number of entries or bytes.
@@ -17,7 +17,7 @@ pub struct Load {
     pub most: usize,
 }
 
-impl Load {
+impl QueueUsage {
     pub(crate) const fn of(what: &'static str, now: usize, most: usize) -> Self {
         Self { what, now, most }
     }
@@ -26,16 +26,16 @@ impl Load {
 /// The most slots that may be open. A follower keeps what two leaders may leave open, and after a
 /// restart also what was decided since the last hint. A leader may have that twice, below and above
 /// its base, plus what it proposes.
-fn open_max(bounds: &Bounds) -> usize {
+fn open_max(bounds: &ReplicaBounds) -> usize {
     let hinted = usize::try_from(HINT_SLOTS).unwrap_or(usize::MAX);
     3 * hinted + 5 * bounds.open_slots
 }
 
 impl Replica {
     /// The fill levels of the log in memory and of the queues.
-    pub(crate) fn load(&self) -> Vec<Load> {
+    pub(crate) fn load(&self) -> Vec<QueueUsage> {
         let bounds = &self.bounds;
-        let waiting = self.role.leading().map_or(0, Leading::waiting);
+        let waiting = self.role.leading().map_or(0, LeaderState::waiting);
         let (window, bytes) = self.log.window_load();
         // After a restart, entries known to be decided only wait for missing ones before them. They
         // are not counted.
@@ -44,10 +44,10 @@ impl Replica {
         vec![
             window,
             bytes,
-            Load::of("open slots", accepted.count(), open_max(bounds)),
-            Load::of("fetched chunks", chunks, SNAPSHOT_CHUNKS_OPEN),
-            Load::of("proposals", waiting, with_reserve(bounds.proposals)),
-            Load::of("reads that wait for a round", reads, bounds.reads),
+            QueueUsage::of("open slots", accepted.count(), open_max(bounds)),
+            QueueUsage::of("fetched chunks", chunks, SNAPSHOT_CHUNKS_OPEN),
+            QueueUsage::of("proposals", waiting, with_reserve(bounds.proposals)),
+            QueueUsage::of("reads that wait for a round", reads, bounds.reads),
         ]
     }
 }

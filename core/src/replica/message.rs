@@ -8,7 +8,7 @@ use super::fitness::Fitness;
 use crate::base::ids::{Ballot, NodeId, Slot, SnapshotId, TraceId};
 use crate::base::time::ClusterTime;
 use crate::config::ConfigVersion;
-use crate::entry::{Entry, Start};
+use crate::entry::{Entry, LeadershipStart};
 use alloc::vec::Vec;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 /// above all known ones counts (rule 25). A leader makes a new beat only while a quorum answers it
 /// and its proposals are decided (rule 26).
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq, Ord, PartialOrd, Serialize, Deserialize)]
-pub struct Beat {
+pub struct LeaderBeat {
     /// The leader's ballot.
     pub ballot: Ballot,
     /// The number of the beat. It is never used twice under one ballot.
@@ -30,7 +30,7 @@ pub struct Beat {
 /// belongs to the log: of two values the one with the higher ballot counts, even if it is earlier
 /// (rule 19).
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq, Ord, PartialOrd, Serialize, Deserialize)]
-pub struct TimeHeard {
+pub struct ObservedTime {
     /// The ballot under which the server accepted last. After a restart it is the highest in the
     /// log, or the promised one if the log has no accepts.
     pub ballot: Ballot,
@@ -40,7 +40,7 @@ pub struct TimeHeard {
 
 /// A hash of a server's log and answers up to a slot. It is equal on all servers that keep locks.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, Serialize, Deserialize)]
-pub struct Digest {
+pub struct StateDigest {
     /// The last slot that the hash covers.
     pub slot: Slot,
     /// The hash of the log and the answers.
@@ -60,7 +60,7 @@ pub struct Proposal {
 
 /// Why a proposal was not appended. It changed nothing and may be proposed again.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, Serialize, Deserialize)]
-pub enum Refused {
+pub enum ProposalRefusal {
     /// The server that received the proposal does not lead.
     NotLeader,
     /// The leader's queue is full.
@@ -71,7 +71,7 @@ pub enum Refused {
 
 /// An accepted entry, as a promise reports it.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Report {
+pub struct AcceptedReport {
     /// The slot of the entry.
     pub slot: Slot,
     /// The ballot under which it was accepted.
@@ -89,13 +89,13 @@ pub enum Message {
         /// The number of the sender's ping round. Never used twice in one start.
         round: u64,
         /// The newest beat that the sender knows. A leader sends its own.
-        beat: Beat,
+        beat: LeaderBeat,
         /// The slot up to which everything is decided.
         decided: Slot,
         /// The version of the shared configuration that the sender has applied.
         mark: ConfigVersion,
         /// The digest of the sender's state. `None` if it keeps no locks.
-        digest: Option<Digest>,
+        digest: Option<StateDigest>,
     },
     /// Answers a ping.
     Pong {
@@ -104,7 +104,7 @@ pub enum Message {
         /// The highest ballot that the sender promised. It may still be on its way to the disk.
         promised: Ballot,
         /// The newest beat that the sender knows.
-        beat: Beat,
+        beat: LeaderBeat,
         /// The slot up to which everything is decided and durable at the sender.
         decided: Slot,
         /// The sender's clock when it read the ping. Only differences between two pongs have a
@@ -149,11 +149,11 @@ pub enum Message {
         /// The slot up to which everything is decided. These slots are not reported.
         decided: Slot,
         /// The agreed time that the voter heard of (rule 19).
-        heard: TimeHeard,
+        heard: ObservedTime,
         /// The latest leader whose `LeaderStart` is in the voter's log, decided or not.
-        started: Start,
+        started: LeadershipStart,
         /// The entries that the voter accepted in the slots that this part covers.
-        reports: Vec<Report>,
+        reports: Vec<AcceptedReport>,
     },
     /// Asks a follower to accept consecutive entries (phase 2a).
     Accept {
@@ -256,7 +256,7 @@ pub enum Message {
         /// The numbers of the proposals.
         numbers: Vec<u64>,
         /// The reason.
-        reason: Refused,
+        reason: ProposalRefusal,
     },
     /// Asks the leader to transfer its lead.
     HandOver {

@@ -12,10 +12,10 @@
 //! };
 //! ```
 
-use super::message::{Message, Report, TimeHeard};
+use super::message::{AcceptedReport, Message, ObservedTime};
 use crate::base::ids::{Ballot, NodeId, Slot};
 use crate::base::time::ClusterTime;
-use crate::entry::{Entry, EntryKind, Start};
+use crate::entry::{Entry, EntryKind, LeadershipStart};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
@@ -25,9 +25,9 @@ pub(super) struct PromisePart {
     pub(super) first: Slot,
     pub(super) next: Option<Slot>,
     pub(super) decided: Slot,
-    pub(super) heard: TimeHeard,
-    pub(super) started: Start,
-    pub(super) reports: Vec<Report>,
+    pub(super) heard: ObservedTime,
+    pub(super) started: LeadershipStart,
+    pub(super) reports: Vec<AcceptedReport>,
 }
 
 impl PromisePart {
@@ -47,17 +47,17 @@ impl PromisePart {
 
 /// The parts of one voter's promise that have arrived.
 #[derive(Clone, Debug, Default)]
-struct Gathered {
+struct PartialPromise {
     decided: Slot,
-    heard: TimeHeard,
-    started: Start,
+    heard: ObservedTime,
+    started: LeadershipStart,
     /// The parts by their first slot: the first slot after the part, and its reports.
-    parts: BTreeMap<Slot, (Option<Slot>, Vec<Report>)>,
+    parts: BTreeMap<Slot, (Option<Slot>, Vec<AcceptedReport>)>,
     /// The first slot that no part covers. `None` once the promise is complete.
     missing: Option<Slot>,
 }
 
-impl Gathered {
+impl PartialPromise {
     fn new(first: Slot) -> Self {
         Self {
             missing: Some(first),
@@ -108,7 +108,7 @@ pub(super) struct PromiseTally {
     ballot: Ballot,
     quorum: usize,
     first: Slot,
-    promises: BTreeMap<NodeId, Gathered>,
+    promises: BTreeMap<NodeId, PartialPromise>,
 }
 
 impl PromiseTally {
@@ -126,7 +126,7 @@ impl PromiseTally {
     /// Adds a part of the promise of `from`, and returns whether it covers slots that were missing.
     /// A repeated part counts once.
     pub(super) fn count(&mut self, from: NodeId, piece: PromisePart) -> bool {
-        let new = || Gathered::new(self.first);
+        let new = || PartialPromise::new(self.first);
         self.promises.entry(from).or_insert_with(new).add(piece)
     }
 
@@ -170,7 +170,7 @@ impl PromiseQuorum {
     ///
     /// Slots at or below the highest `decided` of any voter are chosen already, and the voters no
     /// longer report them. Proposing there could choose a second value (rule 1, F7).
-    fn choose(ballot: Ballot, promises: Vec<(NodeId, Gathered)>) -> Self {
+    fn choose(ballot: Ballot, promises: Vec<(NodeId, PartialPromise)>) -> Self {
         let richest = promises.iter().max_by_key(|(_, gathered)| gathered.decided);
         let base = richest.map_or(Slot::new(0), |(_, gathered)| gathered.decided);
         let richest = richest.map(|(node, _)| *node);
@@ -180,14 +180,14 @@ impl PromiseQuorum {
         let mut stamp = heard.unwrap_or_default().stamp;
         let started = promises.iter().map(|(_, given)| given.started).max();
         let started = started.unwrap_or_default();
-        let mut best: BTreeMap<Slot, Report> = BTreeMap::new();
+        let mut best: BTreeMap<Slot, AcceptedReport> = BTreeMap::new();
         let reports = promises
             .into_iter()
             .flat_map(|(_, gathered)| gathered.parts.into_values())
             .map(|(_, reports)| reports);
         // An entry reported under the candidate's own ballot is known to be decided and lies above
         // a gap.
-        let counts = |report: &Report| {
+        let counts = |report: &AcceptedReport| {
             report.slot > base && (report.ballot == ballot || !outlived(report, started))
         };
         for report in reports.flatten().filter(counts) {
@@ -255,7 +255,7 @@ impl PromiseQuorum {
 /// Whether the reported entry was not chosen, because a later leader began at or below its slot and
 /// did not find it. The quorum of that leader would have reported an entry chosen under a lower
 /// ballot. Proposing it again would bring back the time of a deposed leader.
-fn outlived(report: &Report, by: Start) -> bool {
+fn outlived(report: &AcceptedReport, by: LeadershipStart) -> bool {
     report.ballot < by.ballot && by.slot <= report.slot
 }
 

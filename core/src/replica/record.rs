@@ -2,7 +2,7 @@
 
 use crate::base::ids::{Ballot, Boot, Slot};
 use crate::config::Membership;
-use crate::entry::{Entry, Start};
+use crate::entry::{Entry, LeadershipStart};
 use alloc::vec::Vec;
 
 /// A record of the write-ahead log. The promise is not among them: it is durable in the superblock
@@ -37,7 +37,7 @@ pub enum Record {
 
 /// What a server finds on its disk when it starts.
 #[derive(Clone, Debug, Default)]
-pub struct Recovered {
+pub struct RecoveredState {
     /// The number of this start, one more than the last.
     pub boot: Boot,
     /// The highest ballot promised, from the superblock.
@@ -49,7 +49,7 @@ pub struct Recovered {
     /// The accepted entries above `decided`, each with the highest ballot for its slot.
     pub accepted: Vec<RecoveredEntry>,
     /// The latest leader whose `LeaderStart` is in the log, decided or not.
-    pub started: Start,
+    pub started: LeadershipStart,
     /// The ballot of the last accept. `None` if the log has no accept left.
     pub followed: Option<Ballot>,
     /// The size of the records above the latest snapshot, in bytes: roughly how much is left to

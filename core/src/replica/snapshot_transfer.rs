@@ -19,7 +19,7 @@
 //! This module only moves bytes. The node checks their content, and the replica's state changes
 //! only after they are durable on this server's own disk (`install`).
 
-use super::fitness::Space;
+use super::fitness::DiskSpace;
 use super::message::Message;
 use super::{Effect, FetchedChunk, Replica};
 use crate::base::ids::{NodeId, Slot, SnapshotId};
@@ -33,7 +33,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use bytes::Bytes;
 use core::time::Duration;
-use pins::Pins;
+use pins::SnapshotPins;
 
 mod pins;
 
@@ -46,7 +46,7 @@ struct DurableSnapshot {
 
 /// A snapshot that a peer has.
 #[derive(Clone, Copy, Debug)]
-struct Offer {
+struct OfferedSnapshot {
     from: NodeId,
     id: SnapshotId,
     chunks: u32,
@@ -73,11 +73,11 @@ struct SnapshotDownload {
     denied: BTreeSet<NodeId>,
     /// The newest offer that is older than this snapshot. It is used if no peer has this one any
     /// more.
-    instead: Option<Offer>,
+    instead: Option<OfferedSnapshot>,
 }
 
 impl SnapshotDownload {
-    const fn begin(Offer { from, id, chunks }: Offer, now: HostTime) -> Self {
+    const fn begin(OfferedSnapshot { from, id, chunks }: OfferedSnapshot, now: HostTime) -> Self {
         Self {
             id,
             chunks,
@@ -95,9 +95,9 @@ impl SnapshotDownload {
 
     /// Notes that a source offers another, not newer snapshot instead, and whether that one
     /// `is_of_use`.
-    fn deny(&mut self, offer: Offer, is_of_use: bool) {
+    fn deny(&mut self, offer: OfferedSnapshot, is_of_use: bool) {
         self.denied.insert(offer.from);
-        let is_better = |best: Offer| best.id.slot < offer.id.slot;
+        let is_better = |best: OfferedSnapshot| best.id.slot < offer.id.slot;
         if is_of_use && self.instead.is_none_or(is_better) {
             self.instead = Some(offer);
         }
@@ -187,7 +187,7 @@ pub(super) struct SnapshotTransfer {
     /// The snapshot before the newest one.
     older: Option<DurableSnapshot>,
     /// The snapshots that peers are fetching.
-    pins: Pins,
+    pins: SnapshotPins,
     incoming: Option<SnapshotDownload>,
     request: Option<SnapshotRequest>,
     /// The last snapshot could not be used. Nothing is fetched before this time.
@@ -338,7 +338,7 @@ impl Replica {
         out: &mut Vec<Effect>,
     ) {
         if let Some(chunks) = self.transfer.chunks(id).filter(|chunks| index < *chunks) {
-            if self.space() == Space::Enough {
+            if self.space() == DiskSpace::Enough {
                 self.transfer.pins.on_get(from, id, chunks, self.now);
             }
             let peer = from;
@@ -356,7 +356,7 @@ impl Replica {
         out: &mut Vec<Effect>,
     ) {
         self.catchup.learn(from, id.slot);
-        let offer = Offer { from, id, chunks };
+        let offer = OfferedSnapshot { from, id, chunks };
         let is_of_use = self.is_of_use(offer);
         if let Some(incoming) = &mut self.transfer.incoming {
             // Only an offer of the current source matters: it no longer has the snapshot that is
@@ -374,14 +374,14 @@ impl Replica {
         }
     }
 
-    fn is_of_use(&self, Offer { id, chunks, .. }: Offer) -> bool {
+    fn is_of_use(&self, OfferedSnapshot { id, chunks, .. }: OfferedSnapshot) -> bool {
         let rests = self.transfer.rests_until.is_some_and(|at| self.now < at);
         let is_wanted = id.slot > self.log.decided() || self.transfer.is_requested(id, self.now);
         is_wanted && chunks > 0 && !rests
     }
 
     /// Begins to fetch a snapshot, and abandons the current one.
-    fn fetch(&mut self, offer: Offer, out: &mut Vec<Effect>) {
+    fn fetch(&mut self, offer: OfferedSnapshot, out: &mut Vec<Effect>) {
         if self.leads() {
             // The entries below this leader's base exist only in a snapshot, and a leader never
             // installs one. Another server has more.

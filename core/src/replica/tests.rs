@@ -1,13 +1,13 @@
 //! One replica, message by message. What it can't take or send at once, it takes or sends in parts.
 
 use super::message::Proposal;
-use super::record::Recovered;
+use super::record::RecoveredState;
 use super::*;
 use crate::base::ids::{ClusterId, Epoch, Round, TraceId};
 use crate::base::limits::PROPOSALS_MAX;
 use crate::config::Member;
 use crate::entry::EntryKind;
-use crate::replica::message::Beat;
+use crate::replica::message::LeaderBeat;
 use alloc::vec;
 use core::time::Duration;
 
@@ -25,7 +25,7 @@ pub(super) fn entry(slot: u64) -> Entry {
 }
 
 /// Server 1 of three, with what its disk has.
-pub(super) fn start(recovered: Recovered) -> Replica {
+pub(super) fn start(recovered: RecoveredState) -> Replica {
     let member = |number| Member {
         node: NodeId::new(number),
         ..Member::default()
@@ -49,11 +49,11 @@ fn hear(replica: &mut Replica, ms: u64, message: Message) -> Vec<Effect> {
 
 #[test]
 fn a_frame_takes_so_many_proposals_however_small_they_are() {
-    let mut replica = start(Recovered::default());
+    let mut replica = start(RecoveredState::default());
     let pong = Message::Pong {
         round: replica.rounds.round(),
         promised: ballot(1, 2),
-        beat: Beat {
+        beat: LeaderBeat {
             ballot: ballot(1, 2),
             beat: 1,
             stamp: ClusterTime::ZERO,
@@ -86,7 +86,7 @@ fn a_frame_takes_so_many_proposals_however_small_they_are() {
 /// Learned entries would wait in memory, as many as the others can send.
 #[test]
 fn a_server_whose_disk_hangs_learns_nothing() {
-    let mut replica = start(Recovered::default());
+    let mut replica = start(RecoveredState::default());
     let decided = |first: u64| Message::Decided {
         first: Slot::new(first),
         entries: vec![entry(first)],

@@ -30,16 +30,16 @@ pub struct BackupHeader {
     /// When the backup was made, since 1970. It is stored in whole milliseconds.
     pub taken: Duration,
     /// The cluster's token key, if it was known.
-    pub token_key: Option<KeyMark>,
+    pub token_key: Option<KeyFingerprint>,
     /// How many of the last entries their server had accepted without knowing that they were decided.
     pub undecided: u64,
 }
 
 /// Recognizes a token key, and reveals nothing of it.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct KeyMark(NonZeroU64);
+pub struct KeyFingerprint(NonZeroU64);
 
-impl KeyMark {
+impl KeyFingerprint {
     /// The mark of the token key with this public ID.
     pub fn of(key_id: &str) -> Self {
         Self(NonZeroU64::new(hash64(key_id.as_bytes())).unwrap_or(NonZeroU64::MIN))
@@ -103,7 +103,7 @@ impl BackupHeader {
                 hash: from.get_u64_le(),
             },
             taken: Duration::from_millis(from.get_u64_le()),
-            token_key: NonZeroU64::new(from.get_u64_le()).map(KeyMark),
+            token_key: NonZeroU64::new(from.get_u64_le()).map(KeyFingerprint),
             undecided: from.get_u64_le(),
         })
     }
@@ -125,7 +125,7 @@ mod tests {
                 hash: 0x1122_3344_5566_7788,
             },
             taken: Duration::from_millis(1_800_000_000_123),
-            token_key: NonZeroU64::new(9).map(KeyMark),
+            token_key: NonZeroU64::new(9).map(KeyFingerprint),
             undecided: 2,
         }
     }

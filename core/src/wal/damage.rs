@@ -6,8 +6,8 @@ use crate::entry::EntryError;
 /// Damage in a log. The server must not start with it, because it may have promised or accepted
 /// something that it can no longer read.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
-#[error("segment {segment}, byte {offset}{}: {problem}", SlotOf(*.slot))]
-pub struct Damage {
+#[error("segment {segment}, byte {offset}{}: {problem}", SlotDisplay(*.slot))]
+pub struct LogDamage {
     /// The segment with the damage.
     pub segment: SegmentNo,
     /// The offset of the damage in the segment.
@@ -15,12 +15,12 @@ pub struct Damage {
     /// The slot of the damaged record, if a seal or a header still names it.
     pub slot: Option<Slot>,
     /// The kind of damage.
-    pub problem: Problem,
+    pub problem: DamageKind,
 }
 
-struct SlotOf(Option<Slot>);
+struct SlotDisplay(Option<Slot>);
 
-impl core::fmt::Display for SlotOf {
+impl core::fmt::Display for SlotDisplay {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
         match self.0 {
             Some(slot) => write!(f, " (slot {slot})"),
@@ -31,7 +31,7 @@ impl core::fmt::Display for SlotOf {
 
 /// A kind of damage in a log.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
-pub enum Problem {
+pub enum DamageKind {
     /// A record header has a wrong checksum.
     #[error("a record header's checksum is {found:08x}, and {expected:08x} was computed")]
     HeadCrc {

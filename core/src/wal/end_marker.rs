@@ -38,7 +38,7 @@ impl core::fmt::Display for LogEnd {
 
 /// What was durable in a data directory at some time. A start must find at least this.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Reached {
+pub struct EndMarker {
     /// The data directory.
     pub incarnation: Incarnation,
     /// The end of its log.
@@ -47,7 +47,7 @@ pub struct Reached {
     pub snapshot: Slot,
 }
 
-impl Reached {
+impl EndMarker {
     /// One copy, which fills half of the file.
     pub fn encode(&self) -> Vec<u8> {
         let mut to = Vec::with_capacity(ATOM_BYTES);
@@ -86,12 +86,12 @@ impl Reached {
 
 #[cfg(test)]
 mod tests {
-    use super::{ATOM_BYTES, COPY_BYTES, LogEnd, Reached};
+    use super::{ATOM_BYTES, COPY_BYTES, EndMarker, LogEnd};
     use crate::base::ids::{Incarnation, SegmentNo, Slot};
 
-    fn reached(segment: u64, offset: u64) -> Reached {
+    fn reached(segment: u64, offset: u64) -> EndMarker {
         let segment = SegmentNo::new(segment);
-        Reached {
+        EndMarker {
             incarnation: Incarnation::new(7),
             end: LogEnd { segment, offset },
             snapshot: Slot::new(9),
@@ -111,14 +111,14 @@ mod tests {
         let (earlier, later) = (reached(1, 8192), reached(2, 4096));
         for (copies, at) in [([earlier, later], ATOM_BYTES), ([later, earlier], 0)] {
             let file = copies.map(|copy| copy.encode()).concat();
-            assert_eq!(Reached::decode(&file), Some(later));
-            assert_eq!(Reached::decode(&file[..ATOM_BYTES]), None);
+            assert_eq!(EndMarker::decode(&file), Some(later));
+            assert_eq!(EndMarker::decode(&file[..ATOM_BYTES]), None);
             for byte in 0..COPY_BYTES {
                 let mut file = file.clone();
                 file[at + byte] ^= 1;
-                assert_eq!(Reached::decode(&file), Some(earlier));
+                assert_eq!(EndMarker::decode(&file), Some(earlier));
                 file[ATOM_BYTES - at + byte] ^= 1;
-                assert_eq!(Reached::decode(&file), None);
+                assert_eq!(EndMarker::decode(&file), None);
             }
         }
     }

@@ -3,7 +3,7 @@
 
 use super::LogIdentity;
 use super::bytes::u64_of;
-use super::damage::{Damage, Problem};
+use super::damage::{DamageKind, LogDamage};
 use super::record::{CheckedRecord, RecordKind, record_at};
 use crate::base::ids::{Ballot, Lsn, SegmentNo, Slot};
 use crate::base::limits::BATCH_BYTES_MAX;
@@ -20,7 +20,7 @@ const LOAD_BYTES_MAX: u64 = 1 << 20;
 
 /// Consecutive groups in one segment.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Piece {
+pub struct LogPiece {
     /// The segment that holds the piece.
     pub segment: SegmentNo,
     /// The offset of the piece in its segment.
@@ -33,7 +33,7 @@ pub struct Piece {
     max: Slot,
 }
 
-impl Piece {
+impl LogPiece {
     fn may_hold(&self, from: Slot, upto: Slot) -> bool {
         self.min <= upto && from <= self.max
     }
@@ -45,7 +45,7 @@ struct SegmentPieces {
     segment: SegmentNo,
     min: Slot,
     max: Slot,
-    pieces: Vec<Piece>,
+    pieces: Vec<LogPiece>,
 }
 
 /// The table from pieces to slots. It takes about 56 bytes for each 64 KiB of log.
@@ -62,7 +62,7 @@ pub struct ReadPlan {
     from: Slot,
     upto: Slot,
     /// The pieces that are left to read, ordered by their first slot.
-    pieces: VecDeque<Piece>,
+    pieces: VecDeque<LogPiece>,
     best: BTreeMap<Slot, (Option<Ballot>, Entry)>,
 }
 
@@ -109,7 +109,7 @@ impl SlotIndex {
             piece.max = piece.max.max(max);
             return;
         }
-        shelf.pieces.push(Piece {
+        shelf.pieces.push(LogPiece {
             segment: span.segment,
             offset: span.offset,
             len: span.len,
@@ -160,8 +160,8 @@ impl SlotIndex {
 
     /// The pieces that may hold slots from `from` to `upto`, and the last slot that they cover. It
     /// stops early, so that a load does not walk a long log to its end.
-    fn candidates(&self, from: Slot, upto: Slot) -> (Vec<Piece>, Slot) {
-        let mut pieces: Vec<Piece> = Vec::new();
+    fn candidates(&self, from: Slot, upto: Slot) -> (Vec<LogPiece>, Slot) {
+        let mut pieces: Vec<LogPiece> = Vec::new();
         let mut upto = upto;
         for (index, shelf) in self.shelves.iter().enumerate() {
             if shelf.min > upto || from > shelf.max {
@@ -197,7 +197,7 @@ impl SegmentPieces {
 
 impl ReadPlan {
     /// The next piece to read. `None` once there is enough for an answer.
-    pub fn next_piece(&mut self) -> Option<Piece> {
+    pub fn next_piece(&mut self) -> Option<LogPiece> {
         let next = *self.pieces.front()?;
         // No later piece holds a slot below the first slot of this one.
         let settled = next.min.before();
@@ -226,12 +226,12 @@ impl ReadPlan {
 
     /// Collects the entries in the `bytes` of `piece`. Damage is an error, because the bytes were
     /// valid when they were written or recovered.
-    pub fn take(&mut self, piece: &Piece, bytes: &[u8]) -> Result<(), Damage> {
+    pub fn take(&mut self, piece: &LogPiece, bytes: &[u8]) -> Result<(), LogDamage> {
         assert!(u64_of(bytes.len()) == piece.len, "a piece is read whole");
         let seed = self.identity.seed(piece.segment);
         let (mut at, mut chain) = (0, piece.chain);
         while at < bytes.len() {
-            let damage = |slot, problem| Damage {
+            let damage = |slot, problem| LogDamage {
                 segment: piece.segment,
                 offset: piece.offset + u64_of(at),
                 slot,
@@ -248,7 +248,7 @@ impl ReadPlan {
         Ok(())
     }
 
-    fn consider(&mut self, found: &CheckedRecord<'_>) -> Result<(), Problem> {
+    fn consider(&mut self, found: &CheckedRecord<'_>) -> Result<(), DamageKind> {
         let ballot = match found.head.kind {
             RecordKind::Accepted => Some(found.head.ballot),
             RecordKind::Decided => None,

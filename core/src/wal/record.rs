@@ -16,7 +16,7 @@
 //! recognizes a group that was only partly stored.
 
 use super::bytes::{crc_over, get_ballot, part, put_ballot, round_up, u64_of, usize_of};
-use super::damage::{Problem, check_field};
+use super::damage::{DamageKind, check_field};
 use crate::base::ids::{Ballot, Epoch, GroupId, Lsn, Slot};
 use bytes::{Buf, BufMut};
 
@@ -139,18 +139,18 @@ impl RecordHeader {
 
     /// Reads a header. The checksum comes first, so every later error means that the header was
     /// written that way and is not damaged.
-    pub(super) fn decode(bytes: &[u8; HEAD_BYTES], seed: u32) -> Result<Self, Problem> {
+    pub(super) fn decode(bytes: &[u8; HEAD_BYTES], seed: u32) -> Result<Self, DamageKind> {
         let mut from = bytes.as_slice();
         let found = from.get_u32_le();
         let expected = head_crc(seed, bytes);
         if found != expected {
-            return Err(Problem::HeadCrc { expected, found });
+            return Err(DamageKind::HeadCrc { expected, found });
         }
         let (kind, flags, version) = (from.get_u8(), from.get_u8(), from.get_u16_le());
         if version != VERSION {
-            return Err(Problem::Version { found: version });
+            return Err(DamageKind::Version { found: version });
         }
-        let kind = RecordKind::from_code(kind).ok_or(Problem::Kind { found: kind })?;
+        let kind = RecordKind::from_code(kind).ok_or(DamageKind::Kind { found: kind })?;
         check_field("the flags byte", 0, flags.into())?;
         Ok(Self {
             kind,
@@ -190,19 +190,19 @@ pub(super) fn head_at(
     offset: usize,
     first: Lsn,
     seed: u32,
-) -> Result<RecordHeader, Problem> {
+) -> Result<RecordHeader, DamageKind> {
     let room = bytes.len().saturating_sub(offset);
     let head = bytes
         .get(offset..)
         .and_then(|rest| rest.first_chunk::<HEAD_BYTES>())
-        .ok_or(Problem::Length {
+        .ok_or(DamageKind::Length {
             len: u64_of(HEAD_BYTES),
             room: u64_of(room),
         })?;
     let head = RecordHeader::decode(head, seed)?;
     let expected = Lsn::new(first.get() + u64_of(offset));
     if head.lsn != expected {
-        return Err(Problem::Misplaced {
+        return Err(DamageKind::Misplaced {
             expected,
             found: head.lsn,
         });
@@ -217,17 +217,17 @@ pub(super) fn record_at(
     first: Lsn,
     seed: u32,
     before: u32,
-) -> Result<CheckedRecord<'_>, Problem> {
+) -> Result<CheckedRecord<'_>, DamageKind> {
     let head = head_at(bytes, offset, first, seed)?;
     let payload = bytes
         .get(offset + HEAD_BYTES..offset.saturating_add(head.record_bytes()))
-        .ok_or(Problem::Length {
+        .ok_or(DamageKind::Length {
             len: u64_of(head.record_bytes()),
             room: u64_of(bytes.len() - offset),
         })?;
     let expected = head.chain_after(before, payload);
     if head.chain != expected {
-        return Err(Problem::Chain {
+        return Err(DamageKind::Chain {
             expected,
             found: head.chain,
         });

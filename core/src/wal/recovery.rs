@@ -1,19 +1,19 @@
 //! Reads the log at a start, and decides which parts of it the server may rely on.
 
 use self::group::{BrokenGroup, GroupStart, IntactGroup, Segment};
-use self::slot_records::Winners;
+use self::slot_records::SlotRecords;
 use super::bytes::{crc_over, is_zero, part, round_up, u64_of, usize_of, written_end};
-use super::damage::{Damage, Problem};
+use super::damage::{DamageKind, LogDamage};
 use super::end_marker::LogEnd;
 use super::index::{GroupExtent, SlotIndex};
 use super::record::CheckedRecord;
-use super::seal::End;
+use super::seal::GroupEnd;
 use super::segment::SegmentHeader;
 use super::superblock::Superblock;
-use super::writer::{Position, Writer};
-use super::{SECTOR_BYTES, SEGMENT_BYTES_MIN, Sizes};
+use super::writer::{LogWriter, WritePosition};
+use super::{SECTOR_BYTES, SEGMENT_BYTES_MIN, SegmentSizes};
 use crate::base::ids::{Lsn, SegmentNo, Slot};
-use crate::replica::record::Recovered;
+use crate::replica::record::RecoveredState;
 
 mod group;
 mod slot_records;
@@ -31,7 +31,7 @@ pub fn has_only_stray_bytes(segment: &[u8]) -> bool {
 
 /// The state in which the log ended.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Verdict {
+pub enum TailVerdict {
     /// The log ends with a seal and zeros after it.
     Clean,
     /// The last records are whole but have no seal. They were never synced, so no message relied on
@@ -44,7 +44,7 @@ pub enum Verdict {
 
 /// A range of a segment to set to zero and to sync.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Zeroing {
+pub struct ZeroRange {
     /// The segment to write to.
     pub segment: SegmentNo,
     /// The offset of the first byte.
@@ -57,43 +57,43 @@ pub struct Zeroing {
 /// relies on it. After a crash of the process alone, groups can be readable and yet not synced.
 #[derive(Debug)]
 #[must_use = "the log can't be used before its end was made safe"]
-pub struct Tail {
+pub struct LogTail {
     /// The state in which the log ended.
-    pub verdict: Verdict,
+    pub verdict: TailVerdict,
     /// The range to set to zero first.
-    pub zero: Option<Zeroing>,
+    pub zero: Option<ZeroRange>,
     /// The segment to sync after that, whatever the verdict.
     pub sync: SegmentNo,
     /// The first empty segment. It and all later ones may be used next or deleted.
     pub spare: SegmentNo,
-    recovered: Recovered,
-    writer: Writer,
+    recovered: RecoveredState,
+    writer: LogWriter,
 }
 
-impl Tail {
+impl LogTail {
     /// The place behind the last group that counts.
     pub fn end(&self) -> LogEnd {
         self.writer.end()
     }
 
     /// Confirms that the end of the log is safe, and returns what was recovered.
-    pub fn done(self) -> (Recovered, Writer) {
+    pub fn done(self) -> (RecoveredState, LogWriter) {
         (self.recovered, self.writer)
     }
 }
 
 /// A group at the end that is dropped, unless a later segment shows that it was synced.
 #[derive(Debug)]
-struct Dropped {
-    verdict: Verdict,
-    zero: Zeroing,
-    damage: Damage,
+struct DroppedGroup {
+    verdict: TailVerdict,
+    zero: ZeroRange,
+    damage: LogDamage,
 }
 
-/// The slot of the durable snapshot below the log. Only [`Floor::of`] makes one, so a log whose
+/// The slot of the durable snapshot below the log. Only [`SnapshotFloor::of`] makes one, so a log whose
 /// beginning is gone is never read without the snapshot that replaces it.
 #[derive(Clone, Copy, Debug)]
-pub struct Floor(Slot);
+pub struct SnapshotFloor(Slot);
 
 /// A snapshot that was durable is missing or damaged. The server must not start, because its log
 /// was truncated or read on top of that snapshot.
@@ -109,7 +109,7 @@ pub struct SnapshotMissing {
     pub found: Slot,
 }
 
-impl Floor {
+impl SnapshotFloor {
     /// Checks the snapshots on the disk. `whole` is the slot of the newest undamaged one (zero if
     /// there is none), and `named` that of the newest file, damaged or not.
     ///
@@ -132,19 +132,19 @@ impl Floor {
 #[derive(Debug)]
 pub struct Recovery {
     superblock: Superblock,
-    sizes: Sizes,
+    sizes: SegmentSizes,
     next: SegmentNo,
-    at: Option<Position>,
-    dropped: Option<Dropped>,
+    at: Option<WritePosition>,
+    dropped: Option<DroppedGroup>,
     /// The first empty segment after one with content.
     empty: Option<SegmentNo>,
-    winners: Winners,
+    winners: SlotRecords,
     index: SlotIndex,
 }
 
 impl Recovery {
     /// Starts to read the log of `superblock` above `floor`. New segments will have `sizes`.
-    pub fn new(superblock: &Superblock, sizes: Sizes, floor: Floor) -> Self {
+    pub fn new(superblock: &Superblock, sizes: SegmentSizes, floor: SnapshotFloor) -> Self {
         Self {
             next: superblock.first_segment,
             superblock: superblock.clone(),
@@ -152,7 +152,7 @@ impl Recovery {
             at: None,
             dropped: None,
             empty: None,
-            winners: Winners::above(floor.0),
+            winners: SlotRecords::above(floor.0),
             index: SlotIndex::new(superblock.identity),
         }
     }
@@ -164,7 +164,7 @@ impl Recovery {
 
     /// Reads all bytes of segment `number`. The caller passes all segments in order. If one is
     /// missing and later ones exist, it calls [`Self::hole`] instead.
-    pub fn segment(&mut self, number: SegmentNo, bytes: &[u8]) -> Result<(), Damage> {
+    pub fn segment(&mut self, number: SegmentNo, bytes: &[u8]) -> Result<(), LogDamage> {
         assert!(
             number == self.next,
             "segments are handed in one after another"
@@ -172,7 +172,7 @@ impl Recovery {
         self.next = number.next();
         let len = u64_of(bytes.len());
         if len < SEGMENT_BYTES_MIN || !bytes.len().is_multiple_of(SECTOR_BYTES) {
-            return Err(damage_of(number, Problem::SegmentLength { len }));
+            return Err(damage_of(number, DamageKind::SegmentLength { len }));
         }
         if is_zero(bytes) {
             if self.begins_late(number) {
@@ -182,12 +182,12 @@ impl Recovery {
             self.empty.get_or_insert(number);
             if self.at.is_none() {
                 let identity = &self.superblock.identity;
-                self.at = Some(Position::fresh(identity, number, len));
+                self.at = Some(WritePosition::fresh(identity, number, len));
             }
             return Ok(());
         }
         if let Some(segment) = self.empty {
-            return Err(damage_of(segment, Problem::EmptyBefore { used: number }));
+            return Err(damage_of(segment, DamageKind::EmptyBefore { used: number }));
         }
         if let Some(dropped) = &self.dropped {
             return Err(dropped.damage.clone());
@@ -207,7 +207,7 @@ impl Recovery {
     }
 
     /// The damage to report if segment `number` is missing although a later one exists.
-    pub fn hole(&self, number: SegmentNo) -> Damage {
+    pub fn hole(&self, number: SegmentNo) -> LogDamage {
         missing(number)
     }
 
@@ -217,12 +217,12 @@ impl Recovery {
     }
 
     /// The position at which the log continues in a segment.
-    fn beginning(&self, number: SegmentNo, bytes: &[u8]) -> Result<Position, Damage> {
+    fn beginning(&self, number: SegmentNo, bytes: &[u8]) -> Result<WritePosition, LogDamage> {
         let identity = self.superblock.identity;
         let segment_bytes = u64_of(bytes.len());
         let late = self.begins_late(number);
         match &self.at {
-            Some(at) => Ok(Position {
+            Some(at) => Ok(WritePosition {
                 segment: number,
                 segment_bytes,
                 first: Lsn::new(at.first.get() + at.segment_bytes),
@@ -233,18 +233,18 @@ impl Recovery {
             None if late => SegmentHeader::decode(part(bytes, 0, SECTOR_BYTES))
                 .and_then(|header| header.believe(&identity, number, segment_bytes))
                 .map_err(|problem| damage_of(number, problem)),
-            None => Ok(Position::fresh(&identity, number, segment_bytes)),
+            None => Ok(WritePosition::fresh(&identity, number, segment_bytes)),
         }
     }
 
     /// Whether the group at `at` is the first one left, so that nothing remains to compare its
     /// predecessor with.
-    fn is_first_left(&self, at: &Position) -> bool {
+    fn is_first_left(&self, at: &WritePosition) -> bool {
         at.offset == 0 && self.begins_late(at.segment)
     }
 
     /// Reads the segment's groups up to its end or the end of the log.
-    fn groups(&mut self, segment: &Segment<'_>, at: &mut Position) -> Result<(), Damage> {
+    fn groups(&mut self, segment: &Segment<'_>, at: &mut WritePosition) -> Result<(), LogDamage> {
         loop {
             let offset = usize_of(at.offset);
             if offset > 0 && is_zero(part(segment.bytes, offset, segment.bytes.len())) {
@@ -274,9 +274,9 @@ impl Recovery {
     fn opening(
         &self,
         segment: &Segment<'_>,
-        at: &Position,
+        at: &WritePosition,
         start: GroupStart,
-    ) -> Result<Result<GroupStart, BrokenGroup>, Damage> {
+    ) -> Result<Result<GroupStart, BrokenGroup>, LogDamage> {
         if start.at > 0 {
             return Ok(Ok(start));
         }
@@ -288,7 +288,7 @@ impl Recovery {
         let compared = header.compare(&at.header(self.superblock.identity, header.boot));
         compared.map_err(|problem| match &self.at {
             // The segment before lost whole groups from its end.
-            Some(before) if header.before.lsn > before.end.lsn => Damage {
+            Some(before) if header.before.lsn > before.end.lsn => LogDamage {
                 segment: before.segment,
                 offset: before.offset,
                 slot: None,
@@ -308,13 +308,13 @@ impl Recovery {
         segment: &Segment<'_>,
         start: GroupStart,
         broken: BrokenGroup,
-    ) -> Result<(), Damage> {
+    ) -> Result<(), LogDamage> {
         let damage = segment.damage(broken.at, None, broken.problem.clone());
         let verdict = group::judge(segment, start, broken)?;
         let end = round_up(written_end(segment.bytes, start.at), SECTOR_BYTES);
-        self.dropped = Some(Dropped {
+        self.dropped = Some(DroppedGroup {
             verdict,
-            zero: Zeroing {
+            zero: ZeroRange {
                 segment: segment.number,
                 offset: u64_of(start.at),
                 len: u64_of(end.min(segment.bytes.len()) - start.at),
@@ -328,11 +328,11 @@ impl Recovery {
     fn take(
         &mut self,
         segment: &Segment<'_>,
-        at: &mut Position,
+        at: &mut WritePosition,
         start: GroupStart,
         whole: IntactGroup<'_>,
-    ) -> Result<(), Damage> {
-        let wrong_seal = |what| Err(segment.damage(start.at, None, Problem::Seal(what)));
+    ) -> Result<(), LogDamage> {
+        let wrong_seal = |what| Err(segment.damage(start.at, None, DamageKind::Seal(what)));
         if whole.seal.number != at.groups + 1 {
             return wrong_seal("its number is not the next");
         }
@@ -345,7 +345,7 @@ impl Recovery {
             let slot = Some(found.head.slot);
             let damage = |problem| segment.damage(*offset, slot, problem);
             self.check_promise(found).map_err(damage)?;
-            let place = damage(Problem::Missing);
+            let place = damage(DamageKind::Missing);
             self.winners.see(found, place).map_err(damage)?;
         }
         let span = GroupExtent {
@@ -357,7 +357,7 @@ impl Recovery {
         };
         self.index.add(span, whole.seal.group.slots());
         at.offset = u64_of(whole.end);
-        at.end = End {
+        at.end = GroupEnd {
             lsn: segment.lsn(whole.end),
             chain: whole.chain,
         };
@@ -367,10 +367,10 @@ impl Recovery {
     }
 
     /// The promise is durable before any record of its ballot is written (rule 3).
-    fn check_promise(&self, found: &CheckedRecord<'_>) -> Result<(), Problem> {
+    fn check_promise(&self, found: &CheckedRecord<'_>) -> Result<(), DamageKind> {
         let promised = self.superblock.promised;
         if found.head.ballot > promised {
-            return Err(Problem::PromiseLost {
+            return Err(DamageKind::PromiseLost {
                 promised,
                 found: found.head.ballot,
             });
@@ -379,32 +379,32 @@ impl Recovery {
     }
 
     /// Ends the reading, and returns the end of the log with what was recovered.
-    pub fn finish(self) -> Result<Tail, Damage> {
+    pub fn finish(self) -> Result<LogTail, LogDamage> {
         let superblock = self.superblock;
         let at = self.at.ok_or(missing(superblock.first_segment))?;
         let recovered = self.winners.finish(&superblock)?;
         let (identity, boot) = (superblock.identity, superblock.boot);
-        Ok(Tail {
+        Ok(LogTail {
             verdict: self
                 .dropped
                 .as_ref()
-                .map_or(Verdict::Clean, |dropped| dropped.verdict),
+                .map_or(TailVerdict::Clean, |dropped| dropped.verdict),
             zero: self.dropped.map(|dropped| dropped.zero),
             sync: at.segment,
             spare: at.segment.next(),
             recovered,
-            writer: Writer::new(identity, boot, self.sizes, at, self.index),
+            writer: LogWriter::new(identity, boot, self.sizes, at, self.index),
         })
     }
 }
 
-fn missing(segment: SegmentNo) -> Damage {
-    damage_of(segment, Problem::Missing)
+fn missing(segment: SegmentNo) -> LogDamage {
+    damage_of(segment, DamageKind::Missing)
 }
 
 /// Damage of a segment as a whole.
-fn damage_of(segment: SegmentNo, problem: Problem) -> Damage {
-    Damage {
+fn damage_of(segment: SegmentNo, problem: DamageKind) -> LogDamage {
+    LogDamage {
         segment,
         offset: 0,
         slot: None,

@@ -17,7 +17,7 @@
 //! a damaged record. The seal then tells which record is damaged.
 
 use super::bytes::{get_ballot, put_ballot, put_check, u32_of, u64_of, usize_of};
-use super::damage::Problem;
+use super::damage::DamageKind;
 use super::record::{RecordHeader, RecordKind};
 use crate::base::hash::hash64;
 use crate::base::ids::{Ballot, Boot, Lsn, RecordNo, Slot};
@@ -64,13 +64,13 @@ pub(super) struct ZeroRun {
 
 /// The description of a group in a seal.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub(super) struct Summary {
+pub(super) struct GroupSummary {
     pub(super) start: Lsn,
     pub(super) records: Vec<SealEntry>,
     pub(super) zeros: Vec<ZeroRun>,
 }
 
-impl Summary {
+impl GroupSummary {
     fn bytes(&self) -> usize {
         self.records.len() * RECORD_BYTES + self.zeros.len() * RUN_BYTES
     }
@@ -104,7 +104,7 @@ impl Summary {
 
 /// The end of a group, with the chained checksum there.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub(super) struct End {
+pub(super) struct GroupEnd {
     pub(super) lsn: Lsn,
     pub(super) chain: u32,
 }
@@ -115,14 +115,14 @@ pub(super) struct Seal {
     pub(super) boot: Boot,
     pub(super) number: u64,
     pub(super) through: RecordNo,
-    pub(super) group: Summary,
-    pub(super) before: Summary,
-    pub(super) before_end: End,
+    pub(super) group: GroupSummary,
+    pub(super) before: GroupSummary,
+    pub(super) before_end: GroupEnd,
 }
 
 /// The maximum size of a seal's payload, for a group of `records` in `bytes` that follows the group
 /// `before`.
-pub(super) fn payload_bytes_max(records: usize, bytes: usize, before: &Summary) -> usize {
+pub(super) fn payload_bytes_max(records: usize, bytes: usize, before: &GroupSummary) -> usize {
     let runs = bytes / (2 * super::ATOM_BYTES) + 1;
     FIXED_BYTES + records * RECORD_BYTES + runs * RUN_BYTES + before.bytes()
 }
@@ -157,18 +157,18 @@ impl Seal {
         to
     }
 
-    pub(super) fn decode(payload: &[u8]) -> Result<Self, Problem> {
+    pub(super) fn decode(payload: &[u8]) -> Result<Self, DamageKind> {
         let (mut head, mut rest) = payload
             .split_at_checked(FIXED_BYTES)
-            .ok_or(Problem::Seal("it is too short"))?;
+            .ok_or(DamageKind::Seal("it is too short"))?;
         if head.get_u64_le() != hash64(payload.get(8..).unwrap_or_default()) {
-            return Err(Problem::Seal("its own checksum is wrong"));
+            return Err(DamageKind::Seal("its own checksum is wrong"));
         }
         let boot = Boot::new(head.get_u64_le());
         let number = head.get_u64_le();
         let through = RecordNo::new(head.get_u64_le());
         let (start, before_start) = (Lsn::new(head.get_u64_le()), Lsn::new(head.get_u64_le()));
-        let before_end = End {
+        let before_end = GroupEnd {
             lsn: Lsn::new(head.get_u64_le()),
             chain: head.get_u32_le(),
         };
@@ -179,7 +179,9 @@ impl Seal {
             .saturating_mul(RECORD_BYTES)
             .saturating_add(zeros.saturating_add(before_zeros).saturating_mul(RUN_BYTES));
         if rest.len() != expected || unused != 0 {
-            return Err(Problem::Seal("its lists have another length than it says"));
+            return Err(DamageKind::Seal(
+                "its lists have another length than it says",
+            ));
         }
         Ok(Self {
             boot,
@@ -192,7 +194,7 @@ impl Seal {
     }
 }
 
-fn put_summary(to: &mut Vec<u8>, summary: &Summary) {
+fn put_summary(to: &mut Vec<u8>, summary: &GroupSummary) {
     for record in &summary.records {
         to.put_u32_le(record.back);
         to.put_u32_le(record.len);
@@ -213,16 +215,16 @@ fn get_summary(
     start: Lsn,
     records: usize,
     zeros: usize,
-) -> Result<Summary, Problem> {
+) -> Result<GroupSummary, DamageKind> {
     let records: Option<Vec<SealEntry>> = (0..records).map(|_| get_sealed(from)).collect();
     let zeros = (0..zeros).map(|_| ZeroRun {
         first: from.get_u32_le(),
         count: from.get_u32_le(),
     });
-    Ok(Summary {
+    Ok(GroupSummary {
         start,
         zeros: zeros.collect(),
-        records: records.ok_or(Problem::Seal("it lists a kind that does not exist"))?,
+        records: records.ok_or(DamageKind::Seal("it lists a kind that does not exist"))?,
     })
 }
 

@@ -12,9 +12,9 @@
 //! no atom of it is all zero.
 
 use super::bytes::{get_identity, part, put_identity};
-use super::damage::{Problem, check_field};
-use super::seal::{End, Summary};
-use super::writer::Position;
+use super::damage::{DamageKind, check_field};
+use super::seal::{GroupEnd, GroupSummary};
+use super::writer::WritePosition;
 use super::{LogIdentity, SECTOR_BYTES};
 use crate::base::ids::{Boot, COUNTED_BELOW, Lsn, SegmentNo};
 use alloc::vec::Vec;
@@ -35,7 +35,7 @@ pub(super) struct SegmentHeader {
     pub(super) number: SegmentNo,
     pub(super) bytes: u64,
     pub(super) first: Lsn,
-    pub(super) before: End,
+    pub(super) before: GroupEnd,
     pub(super) groups: u64,
     pub(super) boot: Boot,
 }
@@ -75,8 +75,8 @@ impl SegmentHeader {
     }
 
     /// Reads a segment's header from its first sector. Every byte of the sector must be right.
-    pub(super) fn decode(sector: &[u8]) -> Result<Self, Problem> {
-        let wrong = Problem::SegmentHeader;
+    pub(super) fn decode(sector: &[u8]) -> Result<Self, DamageKind> {
+        let wrong = DamageKind::SegmentHeader;
         let header = Self::decode_copy(part(sector, 0, COPY_BYTES))?;
         if header.encode() != part(sector, 0, SECTOR_BYTES) {
             return Err(wrong("its second copy or its filling is not as written"));
@@ -85,9 +85,9 @@ impl SegmentHeader {
     }
 
     /// Checks that this is the header that belongs here.
-    pub(super) fn compare(&self, expected: &Self) -> Result<(), Problem> {
+    pub(super) fn compare(&self, expected: &Self) -> Result<(), DamageKind> {
         if self.identity != expected.identity {
-            return Err(Problem::SegmentHeader("it belongs to another log"));
+            return Err(DamageKind::SegmentHeader("it belongs to another log"));
         }
         let check = |what, field: fn(&Self) -> u64| check_field(what, field(expected), field(self));
         check("the segment's number", |of| of.number.get())?;
@@ -107,7 +107,7 @@ impl SegmentHeader {
         identity: &LogIdentity,
         number: SegmentNo,
         segment_bytes: u64,
-    ) -> Result<Position, Problem> {
+    ) -> Result<WritePosition, DamageKind> {
         let own = Self {
             identity: *identity,
             number,
@@ -118,23 +118,23 @@ impl SegmentHeader {
         let countable = |count: u64| count < COUNTED_BELOW;
         let ends = self.before.lsn <= self.first && self.groups > 0;
         if !(ends && countable(self.first.get()) && countable(self.groups)) {
-            return Err(Problem::SegmentHeader(
+            return Err(DamageKind::SegmentHeader(
                 "the position that it gives for the earlier log is impossible",
             ));
         }
-        Ok(Position {
+        Ok(WritePosition {
             segment: number,
             segment_bytes,
             first: self.first,
             offset: 0,
             end: self.before,
             groups: self.groups,
-            last: Summary::default(),
+            last: GroupSummary::default(),
         })
     }
 
-    fn decode_copy(bytes: &[u8]) -> Result<Self, Problem> {
-        let wrong = Problem::SegmentHeader;
+    fn decode_copy(bytes: &[u8]) -> Result<Self, DamageKind> {
+        let wrong = DamageKind::SegmentHeader;
         let (mut head, mut body) = bytes
             .split_at_checked(16)
             .filter(|(_, body)| body.len() == COPY_BYTES - 16)
@@ -147,7 +147,7 @@ impl SegmentHeader {
         let found = head.get_u32_le();
         let expected = hash(body);
         if found != expected {
-            return Err(Problem::HeadCrc { expected, found });
+            return Err(DamageKind::HeadCrc { expected, found });
         }
         if version != VERSION {
             return Err(wrong("its version is not 1"));
@@ -155,7 +155,7 @@ impl SegmentHeader {
         let identity = get_identity(&mut body);
         let (number, bytes) = (SegmentNo::new(body.get_u64_le()), body.get_u64_le());
         let first = Lsn::new(body.get_u64_le());
-        let before = End {
+        let before = GroupEnd {
             lsn: Lsn::new(body.get_u64_le()),
             chain: body.get_u32_le(),
         };

@@ -106,14 +106,14 @@ pub struct FileRange {
 
 /// The positions of all chunks in a file. It takes 16 bytes for each chunk.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Contents {
+pub struct ChunkIndex {
     /// The snapshot in the file.
     pub id: SnapshotId,
     seed: u32,
     places: Vec<FileRange>,
 }
 
-impl Contents {
+impl ChunkIndex {
     /// The number of chunks.
     pub fn chunks(&self) -> u32 {
         u32_of(self.places.len())
@@ -212,14 +212,14 @@ impl PieceHeader {
 
 /// Encodes a snapshot's file, one piece after another.
 #[derive(Debug)]
-pub struct Encoder {
+pub struct SnapshotEncoder {
     slot: Slot,
     seed: u32,
     at: u64,
     places: Vec<FileRange>,
 }
 
-impl Encoder {
+impl SnapshotEncoder {
     /// Starts the file of a snapshot of `slot`, and returns the file's header.
     pub fn begin(cluster: ClusterId, slot: Slot) -> (Self, Vec<u8>) {
         let body = header_body(cluster, slot);
@@ -266,14 +266,14 @@ impl Encoder {
     }
 
     /// Ends the file, and returns its last bytes and the positions of its chunks.
-    pub fn finish(self, hash: u64) -> (Vec<u8>, Contents) {
+    pub fn finish(self, hash: u64) -> (Vec<u8>, ChunkIndex) {
         let mut payload = Vec::with_capacity(DONE_BYTES);
         payload.put_u64_le(hash);
         payload.put_u64_le(self.at + u64_of(END_BYTES));
         let head = PieceHeader::of(DONE, self.next_chunk(), self.seed, &payload);
         let mut bytes = Vec::from(head.encode());
         bytes.extend_from_slice(&payload);
-        let contents = Contents {
+        let contents = ChunkIndex {
             id: SnapshotId {
                 slot: self.slot,
                 hash,
@@ -412,12 +412,12 @@ impl SnapshotReader {
     }
 
     /// The positions of the chunks, once the whole file was read.
-    pub fn finish(self) -> Contents {
+    pub fn finish(self) -> ChunkIndex {
         assert!(
             self.is_done(),
             "a file is whole when it was read to its end"
         );
-        Contents {
+        ChunkIndex {
             id: self.id,
             seed: self.seed,
             places: self.places,

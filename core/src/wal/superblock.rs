@@ -148,22 +148,22 @@ pub struct CopyWrite {
     pub bytes: Bytes,
 }
 
-/// A superblock that is durable in all four copies. It can only change into a [`Pending`], so at
+/// A superblock that is durable in all four copies. It can only change into a [`PendingSuperblock`], so at
 /// most one change is in progress (rule 4).
 #[derive(Debug)]
-pub struct Durable {
+pub struct DurableSuperblock {
     now: Superblock,
 }
 
 /// A change of the superblock that is not durable.
 #[derive(Debug)]
 #[must_use = "the superblock is what it was until all copies are written and synced"]
-pub struct Pending {
+pub struct PendingSuperblock {
     next: Superblock,
     writes: Vec<CopyWrite>,
 }
 
-impl Pending {
+impl PendingSuperblock {
     /// The writes to do in order, each synced before the next.
     pub fn writes(&self) -> &[CopyWrite] {
         &self.writes
@@ -175,8 +175,8 @@ impl Pending {
     }
 
     /// Confirms that all writes were done and synced.
-    pub fn done(self) -> Durable {
-        Durable { now: self.next }
+    pub fn done(self) -> DurableSuperblock {
+        DurableSuperblock { now: self.next }
     }
 
     /// The change to `next`, preceded by `writes`.
@@ -186,7 +186,7 @@ impl Pending {
     }
 }
 
-impl Durable {
+impl DurableSuperblock {
     /// The content of the superblock.
     pub const fn superblock(&self) -> &Superblock {
         &self.now
@@ -194,7 +194,7 @@ impl Durable {
 
     /// Promises `ballot`. A `membership` begins its epoch, so every slot up to the epoch's base, or
     /// a snapshot that covers it, must be durable here (rule 29).
-    pub fn promise(self, ballot: Ballot, membership: Option<Membership>) -> Pending {
+    pub fn promise(self, ballot: Ballot, membership: Option<Membership>) -> PendingSuperblock {
         assert!(ballot >= self.now.promised, "a promise never goes back");
         if let Some(next) = &membership {
             assert!(
@@ -207,11 +207,11 @@ impl Durable {
             membership: membership.or_else(|| self.now.membership.clone()),
             ..self.now.child()
         };
-        Pending::after(Vec::new(), next)
+        PendingSuperblock::after(Vec::new(), next)
     }
 
     /// Stores `level`. Programs that do not know it refuse the superblock from then on.
-    pub fn store_level(self, level: Level) -> Pending {
+    pub fn store_level(self, level: Level) -> PendingSuperblock {
         assert!(
             level.is_stored() && level >= self.now.level,
             "a stored level never goes back"
@@ -220,13 +220,13 @@ impl Durable {
             level,
             ..self.now.child()
         };
-        Pending::after(Vec::new(), next)
+        PendingSuperblock::after(Vec::new(), next)
     }
 
     /// Moves the beginning of the log to `first_segment`. The snapshot of slot `snapshot` must be
     /// durable here and cover every record that goes (rule 5). The segments may be removed only
     /// when this change is done.
-    pub fn truncate(self, first_segment: SegmentNo, snapshot: Slot) -> Pending {
+    pub fn truncate(self, first_segment: SegmentNo, snapshot: Slot) -> PendingSuperblock {
         assert!(
             first_segment >= self.now.first_segment && snapshot >= self.now.snapshot,
             "what was removed from the log does not come back"
@@ -236,17 +236,17 @@ impl Durable {
             snapshot,
             ..self.now.child()
         };
-        Pending::after(Vec::new(), next)
+        PendingSuperblock::after(Vec::new(), next)
     }
 }
 
 /// Like [`format_at`], without a stored level.
-pub fn format(identity: LogIdentity, config: Bytes) -> Pending {
+pub fn format(identity: LogIdentity, config: Bytes) -> PendingSuperblock {
     format_at(Level::FIRST, identity, config)
 }
 
 /// Creates the first superblock of a new data directory. Its file must hold [`FILE_BYTES`] zeros.
-pub fn format_at(level: Level, identity: LogIdentity, config: Bytes) -> Pending {
+pub fn format_at(level: Level, identity: LogIdentity, config: Bytes) -> PendingSuperblock {
     assert!(
         level == Level::FIRST || level.is_stored(),
         "a superblock has no level, or one that is stored"
@@ -263,12 +263,15 @@ pub fn format_at(level: Level, identity: LogIdentity, config: Bytes) -> Pending 
         membership: None,
         level,
     };
-    Pending::after(Vec::new(), first)
+    PendingSuperblock::after(Vec::new(), first)
 }
 
 /// Opens the superblock from its four copies and starts a new boot at this time of the wall clock
 /// (see [`Boot::next_at`]). A copy that could not be read is an empty slice.
-pub fn open(copies: [&[u8]; COPIES], since_1970: Duration) -> Result<Pending, SuperblockError> {
+pub fn open(
+    copies: [&[u8]; COPIES],
+    since_1970: Duration,
+) -> Result<PendingSuperblock, SuperblockError> {
     let mut read = Vec::with_capacity(COPIES);
     for (index, copy) in copies.into_iter().enumerate() {
         read.push(Superblock::decode(copy, index)?);
@@ -284,7 +287,7 @@ pub fn open(copies: [&[u8]; COPIES], since_1970: Duration) -> Result<Pending, Su
         boot: agreed.boot.next_at(since_1970),
         ..agreed.child()
     };
-    Ok(Pending::after(repairs, next))
+    Ok(PendingSuperblock::after(repairs, next))
 }
 
 /// The version that the server continues from.

@@ -1,10 +1,10 @@
 //! Test helpers: a log in memory, a simple model of its content, and ways to damage it.
 
-use super::damage::Damage;
-use super::recovery::{Floor, Recovery, Tail};
-use super::superblock::{self, Durable, Superblock};
-use super::writer::{WriteGroup, Writer};
-use super::{ATOM_BYTES, LogIdentity, Sizes};
+use super::damage::LogDamage;
+use super::recovery::{LogTail, Recovery, SnapshotFloor};
+use super::superblock::{self, DurableSuperblock, Superblock};
+use super::writer::{LogWriter, WriteGroup};
+use super::{ATOM_BYTES, LogIdentity, SegmentSizes};
 use crate::base::ids::{
     Ballot, Boot, ClusterId, Epoch, Incarnation, NodeId, RecordNo, Round, SegmentNo, Slot,
 };
@@ -16,7 +16,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 use bytes::Bytes;
 
-pub(super) const SIZES: Sizes = Sizes::new(32 << 10, 48 << 10);
+pub(super) const SIZES: SegmentSizes = SegmentSizes::new(32 << 10, 48 << 10);
 
 pub(super) fn identity() -> LogIdentity {
     LogIdentity {
@@ -50,7 +50,7 @@ pub(super) fn accepted(round: u64, slot: u64, entry: Entry) -> Record {
 }
 
 /// A superblock that promised ballot 99.
-pub(super) fn durable() -> Durable {
+pub(super) fn durable() -> DurableSuperblock {
     let made = superblock::format(identity(), Bytes::new());
     made.done().promise(ballot(99), None).done()
 }
@@ -63,9 +63,9 @@ pub(super) fn superblock() -> Superblock {
 
 /// Segments in memory.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Image(pub(super) BTreeMap<SegmentNo, Vec<u8>>);
+pub(super) struct DiskImage(pub(super) BTreeMap<SegmentNo, Vec<u8>>);
 
-impl Image {
+impl DiskImage {
     pub(super) fn fresh() -> Self {
         let mut image = Self::default();
         image.segment(SegmentNo::new(1));
@@ -93,21 +93,21 @@ impl Image {
         }
     }
 
-    pub(super) fn recover(&self) -> Result<Tail, Damage> {
+    pub(super) fn recover(&self) -> Result<LogTail, LogDamage> {
         self.recover_with(&superblock())
     }
 
-    pub(super) fn recover_with(&self, superblock: &Superblock) -> Result<Tail, Damage> {
+    pub(super) fn recover_with(&self, superblock: &Superblock) -> Result<LogTail, LogDamage> {
         let none = Slot::new(0);
-        let floor = Floor::of(superblock, none, none).unwrap();
+        let floor = SnapshotFloor::of(superblock, none, none).unwrap();
         self.recover_above(superblock, floor)
     }
 
     pub(super) fn recover_above(
         &self,
         superblock: &Superblock,
-        floor: Floor,
-    ) -> Result<Tail, Damage> {
+        floor: SnapshotFloor,
+    ) -> Result<LogTail, LogDamage> {
         let mut recovery = Recovery::new(superblock, SIZES, floor);
         for (number, bytes) in &self.0 {
             if *number < superblock.first_segment {
@@ -122,7 +122,7 @@ impl Image {
     }
 
     /// Does to the image what a server does after recovery.
-    pub(super) fn settle(&mut self, tail: &Tail) {
+    pub(super) fn settle(&mut self, tail: &LogTail) {
         if let Some(zero) = tail.zero {
             let from = zero.offset as usize;
             self.segment(zero.segment)[from..from + zero.len as usize].fill(0);
@@ -131,17 +131,17 @@ impl Image {
 }
 
 /// A fresh log's writer.
-pub(super) fn writer() -> Writer {
-    Image::fresh().recover().unwrap().done().1
+pub(super) fn writer() -> LogWriter {
+    DiskImage::fresh().recover().unwrap().done().1
 }
 
 /// The meaning of the records, computed in the simplest way.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Model {
+pub(super) struct LogModel {
     pub(super) records: Vec<Record>,
 }
 
-impl Model {
+impl LogModel {
     pub(super) fn decided(&self) -> Slot {
         let hints = self.records.iter().filter_map(|record| match record {
             Record::DecidedHint { upto } => Some(*upto),
@@ -192,22 +192,22 @@ impl Model {
 
 /// A written log: its image, and what each group added.
 #[derive(Debug)]
-pub(super) struct Log {
-    pub(super) image: Image,
-    pub(super) writer: Writer,
-    pub(super) model: Model,
+pub(super) struct WrittenLog {
+    pub(super) image: DiskImage,
+    pub(super) writer: LogWriter,
+    pub(super) model: LogModel,
     pub(super) groups: Vec<WriteGroup>,
     pub(super) gathered: Vec<Record>,
     slots: Vec<Vec<Slot>>,
     number: RecordNo,
 }
 
-impl Log {
+impl WrittenLog {
     pub(super) fn new() -> Self {
         Self {
-            image: Image::fresh(),
+            image: DiskImage::fresh(),
             writer: writer(),
-            model: Model::default(),
+            model: LogModel::default(),
             groups: Vec::new(),
             gathered: Vec::new(),
             slots: Vec::new(),
@@ -265,8 +265,8 @@ impl Log {
     }
 
     /// The log as it was before its last group, and that group.
-    pub(super) fn before_last(&self, records: usize) -> (Image, Model, WriteGroup) {
-        let mut image = Image::fresh();
+    pub(super) fn before_last(&self, records: usize) -> (DiskImage, LogModel, WriteGroup) {
+        let mut image = DiskImage::fresh();
         let (last, others) = self.groups.split_last().unwrap();
         others.iter().for_each(|group| image.store(group));
         let mut model = self.model.clone();
@@ -276,7 +276,7 @@ impl Log {
 }
 
 /// Whether a recovered log matches the model.
-pub(super) fn agrees(tail: Tail, model: &Model) -> bool {
+pub(super) fn agrees(tail: LogTail, model: &LogModel) -> bool {
     let (recovered, _) = tail.done();
     recovered.decided == model.decided() && recovered.accepted == model.accepted()
 }

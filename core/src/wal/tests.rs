@@ -3,21 +3,23 @@
 
 mod truncated;
 
-use super::damage::Problem;
-use super::recovery::Verdict;
-use super::testing::{Image, Log, Model, accepted, agrees, ballot, entry, superblock};
+use super::damage::DamageKind;
+use super::recovery::TailVerdict;
+use super::testing::{
+    DiskImage, LogModel, WrittenLog, accepted, agrees, ballot, entry, superblock,
+};
 use super::{ATOM_BYTES, SECTOR_BYTES};
 use crate::base::ids::{RecordNo, Seed, SegmentNo, Slot};
 use crate::base::rng::Rng;
 use crate::base::time::ClusterTime;
-use crate::entry::{Entry, Start};
+use crate::entry::{Entry, LeadershipStart};
 use crate::replica::record::Record;
 use alloc::vec::Vec;
 use bytes::Bytes;
 
 /// Returns a log of random records in random groups, and the number of records in the last group.
-fn random_log(rng: &mut Rng) -> (Log, usize) {
-    let mut log = Log::new();
+fn random_log(rng: &mut Rng) -> (WrittenLog, usize) {
+    let mut log = WrittenLog::new();
     let mut last = 0;
     let (mut top, mut decided) = (0_u64, 0_u64);
     for _ in 0..=rng.below(8) {
@@ -78,17 +80,17 @@ fn what_was_synced_is_recovered() {
     for round in 0..100 {
         let (log, _) = random_log(&mut rng);
         let tail = log.image.recover().unwrap();
-        assert_eq!(tail.verdict, Verdict::Clean, "round {round}");
+        assert_eq!(tail.verdict, TailVerdict::Clean, "round {round}");
         assert!(agrees(tail, &log.model), "round {round}");
     }
 }
 
 /// Recovers an image in which some atoms of `group` were not stored, and continues from there.
 fn crash(
-    image: &Image,
-    model: &Model,
+    image: &DiskImage,
+    model: &LogModel,
     group: &super::writer::WriteGroup,
-    whole: &Model,
+    whole: &LogModel,
     lost: &[usize],
 ) {
     let mut torn = image.clone();
@@ -106,7 +108,7 @@ fn crash(
         .recover()
         .unwrap_or_else(|damage| panic!("lost {lost:?}: {damage}"));
     assert_eq!(
-        tail.verdict == Verdict::Clean,
+        tail.verdict == TailVerdict::Clean,
         !differs || nothing,
         "lost {lost:?}: {:?}",
         tail.verdict
@@ -149,7 +151,7 @@ fn a_group_that_was_not_synced_is_there_whole_or_not_at_all() {
 
 #[test]
 fn every_image_of_one_sector_is_recovered() {
-    let mut log = Log::new();
+    let mut log = WrittenLog::new();
     log.append(accepted(1, 1, entry(1, 9, 100)));
     log.sync();
     log.append(accepted(1, 2, entry(2, 0, 1500)));
@@ -165,7 +167,7 @@ fn every_image_of_one_sector_is_recovered() {
 
 #[test]
 fn every_image_of_a_segments_first_group_is_recovered() {
-    let mut log = Log::new();
+    let mut log = WrittenLog::new();
     log.append(accepted(1, 1, entry(1, 0, 1200)));
     log.sync();
     let (image, model, group) = log.before_last(1);
@@ -183,7 +185,7 @@ fn every_image_of_a_segments_first_group_is_recovered() {
 /// copied the group. The first eight bytes are stored last.
 #[test]
 fn a_group_whose_stores_were_cut_off_is_dropped() {
-    let mut log = Log::new();
+    let mut log = WrittenLog::new();
     log.append(accepted(1, 1, entry(1, 9, 100)));
     log.sync();
     log.append(accepted(1, 2, entry(2, 9, 3000)));
@@ -203,7 +205,7 @@ fn a_group_whose_stores_were_cut_off_is_dropped() {
 }
 
 /// Flips each byte of each group in turn. Recovery must name the segment and a byte of the group.
-fn flip_everywhere(log: &Log, step: usize) {
+fn flip_everywhere(log: &WrittenLog, step: usize) {
     let mut image = log.image.clone();
     for group in &log.groups {
         let at = group.offset as usize;
@@ -230,7 +232,7 @@ fn flip_everywhere(log: &Log, step: usize) {
 
 #[test]
 fn a_flipped_bit_in_any_synced_group_is_refused() {
-    let mut log = Log::new();
+    let mut log = WrittenLog::new();
     log.append(accepted(1, 1, entry(1, 9, 100)));
     log.sync();
     log.append(accepted(1, 2, entry(2, 0, 2600)));
@@ -258,7 +260,7 @@ fn a_flipped_bit_in_any_segment_is_refused() {
 
 #[test]
 fn the_slot_of_a_damaged_record_is_named() {
-    let mut log = Log::new();
+    let mut log = WrittenLog::new();
     log.append(accepted(1, 1, entry(1, 9, 100)));
     log.append(accepted(1, 2, entry(2, 9, 100)));
     log.sync();
@@ -282,7 +284,7 @@ fn the_slot_of_a_damaged_record_is_named() {
 
 #[test]
 fn an_acknowledged_group_that_was_lost_is_missed() {
-    let mut log = Log::new();
+    let mut log = WrittenLog::new();
     for slot in 1..=2 {
         log.append(accepted(1, slot, entry(slot, 9, 100)));
         log.sync();
@@ -297,7 +299,7 @@ fn an_acknowledged_group_that_was_lost_is_missed() {
 
 #[test]
 fn a_lost_group_at_the_end_of_a_segment_is_missed_there() {
-    let mut log = Log::new();
+    let mut log = WrittenLog::new();
     while log.image.0.len() < 2 {
         let slot = log.model.records.len() as u64 + 1;
         log.append(accepted(1, slot, entry(slot, 9, 5000)));
@@ -316,7 +318,7 @@ fn a_lost_group_at_the_end_of_a_segment_is_missed_there() {
 /// payload was stored: no header shows it, but some bytes are there.
 #[test]
 fn a_group_with_anything_after_it_was_synced() {
-    let mut log = Log::new();
+    let mut log = WrittenLog::new();
     log.append(accepted(1, 1, entry(1, 9, 1000)));
     log.sync();
     log.append(accepted(1, 2, entry(2, 9, 3000)));
@@ -332,7 +334,7 @@ fn a_group_with_anything_after_it_was_synced() {
 
 #[test]
 fn a_missing_or_empty_segment_is_named() {
-    let mut log = Log::new();
+    let mut log = WrittenLog::new();
     while log.image.0.len() < 3 {
         let slot = log.model.records.len() as u64 + 1;
         log.append(accepted(1, slot, entry(slot, 9, 5000)));
@@ -342,21 +344,24 @@ fn a_missing_or_empty_segment_is_named() {
         let mut without = log.image.clone();
         without.0.remove(&number);
         let damage = without.recover().unwrap_err();
-        assert_eq!((damage.segment, damage.problem), (number, Problem::Missing));
+        assert_eq!(
+            (damage.segment, damage.problem),
+            (number, DamageKind::Missing)
+        );
         let mut empty = log.image.clone();
         empty.segment(number).fill(0);
         let damage = empty.recover().unwrap_err();
         let used = number.next();
         assert_eq!(damage.segment, number);
-        assert_eq!(damage.problem, Problem::EmptyBefore { used });
+        assert_eq!(damage.problem, DamageKind::EmptyBefore { used });
     }
-    let nothing = Image::default().recover().unwrap_err();
-    assert_eq!(nothing.problem, Problem::Missing);
+    let nothing = DiskImage::default().recover().unwrap_err();
+    assert_eq!(nothing.problem, DamageKind::Missing);
 }
 
 #[test]
 fn a_torn_end_of_a_segment_that_is_not_the_last_is_damage() {
-    let mut log = Log::new();
+    let mut log = WrittenLog::new();
     while log.image.0.len() < 2 {
         let slot = log.model.records.len() as u64 + 1;
         log.append(accepted(1, slot, entry(slot, 9, 5000)));
@@ -376,7 +381,7 @@ fn a_torn_end_of_a_segment_that_is_not_the_last_is_damage() {
 
 #[test]
 fn a_record_above_the_promise_means_that_the_superblock_was_lost() {
-    let mut log = Log::new();
+    let mut log = WrittenLog::new();
     log.append(accepted(99, 1, entry(1, 1, 10)));
     log.sync();
     assert!(log.image.recover().is_ok());
@@ -384,7 +389,7 @@ fn a_record_above_the_promise_means_that_the_superblock_was_lost() {
     old.promised = ballot(98);
     let damage = log.image.recover_with(&old).unwrap_err();
     assert!(
-        matches!(damage.problem, Problem::PromiseLost { .. }),
+        matches!(damage.problem, DamageKind::PromiseLost { .. }),
         "{damage}"
     );
     assert_eq!(damage.slot, Some(Slot::new(1)));
@@ -392,7 +397,7 @@ fn a_record_above_the_promise_means_that_the_superblock_was_lost() {
 
 #[test]
 fn another_logs_segment_is_refused() {
-    let mut log = Log::new();
+    let mut log = WrittenLog::new();
     log.append(accepted(1, 1, entry(1, 1, 10)));
     log.sync();
     let mut other = superblock();
@@ -400,13 +405,13 @@ fn another_logs_segment_is_refused() {
     let damage = log.image.recover_with(&other).unwrap_err();
     assert_eq!(
         damage.problem,
-        Problem::SegmentHeader("it belongs to another log")
+        DamageKind::SegmentHeader("it belongs to another log")
     );
 }
 
 #[test]
 fn the_highest_ballot_wins_and_never_the_last_record() {
-    let mut log = Log::new();
+    let mut log = WrittenLog::new();
     log.append(accepted(5, 1, entry(5, 1, 10)));
     log.append(accepted(2, 1, entry(2, 1, 10)));
     log.sync();
@@ -429,7 +434,7 @@ fn the_highest_ballot_wins_and_never_the_last_record() {
 fn the_log_names_the_latest_leader_start_also_below_what_is_decided() {
     let start =
         |round| Entry::leader_start(ballot(round), ClusterTime::from_nanos(round), &Bytes::new());
-    let mut log = Log::new();
+    let mut log = WrittenLog::new();
     log.append(accepted(1, 1, start(1)));
     log.append(accepted(2, 1, start(1)));
     log.append(accepted(2, 2, start(2)));
@@ -440,14 +445,14 @@ fn the_log_names_the_latest_leader_start_also_below_what_is_decided() {
     let (recovered, _) = log.image.recover().unwrap().done();
     assert_eq!(recovered.decided, Slot::new(2));
     let (ballot, slot) = (ballot(2), Slot::new(2));
-    assert_eq!(recovered.started, Start { ballot, slot });
+    assert_eq!(recovered.started, LeadershipStart { ballot, slot });
 }
 
 /// Agreed time depends on the leader that a server followed last, even if all entries accepted from
 /// that leader are decided. Entries that the server only learned as decided do not count.
 #[test]
 fn the_log_names_the_last_followed_leader_also_below_what_is_decided() {
-    let mut log = Log::new();
+    let mut log = WrittenLog::new();
     log.append(accepted(4, 1, entry(4, 1, 10)));
     log.append(accepted(4, 2, entry(4, 2, 10)));
     log.append(Record::DecidedHint { upto: Slot::new(2) });
@@ -464,7 +469,7 @@ fn the_log_names_the_last_followed_leader_also_below_what_is_decided() {
 /// A machine that starts empty is told how much it is going to apply.
 #[test]
 fn the_log_says_how_much_of_it_is_to_be_applied() {
-    let mut log = Log::new();
+    let mut log = WrittenLog::new();
     let entries = [10, 20, 30].map(|len| entry(4, 1, len));
     for (slot, entry) in (1..).zip(&entries) {
         log.append(accepted(4, slot, entry.clone()));
@@ -480,25 +485,25 @@ fn the_log_says_how_much_of_it_is_to_be_applied() {
 
 #[test]
 fn two_values_under_one_ballot_are_refused() {
-    let mut log = Log::new();
+    let mut log = WrittenLog::new();
     log.append(accepted(5, 1, entry(5, 1, 10)));
     log.append(accepted(5, 1, entry(5, 2, 10)));
     log.sync();
     let damage = log.image.recover().unwrap_err();
     assert!(
-        matches!(damage.problem, Problem::TwoValues { .. }),
+        matches!(damage.problem, DamageKind::TwoValues { .. }),
         "{damage}"
     );
 }
 
 #[test]
 fn a_decided_slot_that_the_log_does_not_hold_is_refused() {
-    let mut log = Log::new();
+    let mut log = WrittenLog::new();
     log.append(accepted(1, 1, entry(1, 1, 10)));
     log.append(accepted(1, 3, entry(3, 1, 10)));
     log.append(Record::DecidedHint { upto: Slot::new(3) });
     log.sync();
     let damage = log.image.recover().unwrap_err();
     let upto = Slot::new(3);
-    assert_eq!(damage.problem, Problem::SlotMissing { upto });
+    assert_eq!(damage.problem, DamageKind::SlotMissing { upto });
 }

@@ -4,9 +4,9 @@ use super::bytes::{crc_over, is_zero, part, round_up, u32_of, u64_of, usize_of};
 use super::end_marker::LogEnd;
 use super::index::{GroupExtent, SlotIndex};
 use super::record::{HEAD_BYTES, RecordHeader, RecordKind, record_bytes};
-use super::seal::{End, Seal, SealEntry, Summary, ZeroRun, payload_bytes_max};
+use super::seal::{GroupEnd, GroupSummary, Seal, SealEntry, ZeroRun, payload_bytes_max};
 use super::segment::{FILLER, SegmentHeader};
-use super::{ATOM_BYTES, LogIdentity, SECTOR_BYTES, Sizes};
+use super::{ATOM_BYTES, LogIdentity, SECTOR_BYTES, SegmentSizes};
 use crate::base::ids::{Boot, Epoch, Lsn, RecordNo, SegmentNo, Slot};
 use crate::replica::record::Record;
 use alloc::vec::Vec;
@@ -54,7 +54,7 @@ pub enum AppendError {
 
 /// The position at which the log continues.
 #[derive(Clone, Debug)]
-pub(super) struct Position {
+pub(super) struct WritePosition {
     pub(super) segment: SegmentNo,
     pub(super) segment_bytes: u64,
     /// The position of the segment's first byte in the log.
@@ -62,17 +62,17 @@ pub(super) struct Position {
     /// The first free byte of the segment. 0 if the segment has no header.
     pub(super) offset: u64,
     /// The end of the last group, which may be in an earlier segment.
-    pub(super) end: End,
+    pub(super) end: GroupEnd,
     /// The number of groups in the log.
     pub(super) groups: u64,
     /// The description of the last group.
-    pub(super) last: Summary,
+    pub(super) last: GroupSummary,
 }
 
-impl Position {
+impl WritePosition {
     /// The position at which an empty log begins.
     pub(super) fn fresh(identity: &LogIdentity, segment: SegmentNo, segment_bytes: u64) -> Self {
-        let end = End {
+        let end = GroupEnd {
             lsn: Lsn::new(0),
             chain: identity.seed(SegmentNo::new(0)),
         };
@@ -83,7 +83,7 @@ impl Position {
             offset: 0,
             end,
             groups: 0,
-            last: Summary::default(),
+            last: GroupSummary::default(),
         }
     }
 
@@ -103,11 +103,11 @@ impl Position {
 
 /// Gathers records and turns them into groups.
 #[derive(Debug)]
-pub struct Writer {
+pub struct LogWriter {
     identity: LogIdentity,
     boot: Boot,
-    sizes: Sizes,
-    at: Position,
+    sizes: SegmentSizes,
+    at: WritePosition,
     through: RecordNo,
     /// The gathered records. Their headers are still empty, and the first sector is reserved for a
     /// segment header.
@@ -118,12 +118,12 @@ pub struct Writer {
     opened: bool,
 }
 
-impl Writer {
+impl LogWriter {
     pub(super) fn new(
         identity: LogIdentity,
         boot: Boot,
-        sizes: Sizes,
-        at: Position,
+        sizes: SegmentSizes,
+        at: WritePosition,
         index: SlotIndex,
     ) -> Self {
         Self {
@@ -353,7 +353,7 @@ impl Writer {
         chain: u32,
     ) -> WriteGroup {
         let start = Lsn::new(self.at.first.get() + self.at.offset);
-        let mut placing = Placing {
+        let mut placing = GroupLayout {
             seed: self.identity.seed(self.at.segment),
             start,
             at: if opens { SECTOR_BYTES } else { 0 },
@@ -367,7 +367,7 @@ impl Writer {
             boot: self.boot,
             number: self.at.groups + 1,
             through: self.through,
-            group: Summary {
+            group: GroupSummary {
                 start,
                 zeros: zero_runs(bytes),
                 records: core::mem::take(&mut placing.sealed),
@@ -383,7 +383,7 @@ impl Writer {
             bytes.len().is_multiple_of(SECTOR_BYTES) && self.at.offset <= self.at.segment_bytes,
             "a group is whole sectors, and never spans segments"
         );
-        self.at.end = End {
+        self.at.end = GroupEnd {
             lsn: Lsn::new(start.get() + u64_of(bytes.len())),
             chain: placing.chain,
         };
@@ -406,7 +406,7 @@ fn empty_group() -> BytesMut {
 }
 
 /// Fills in the headers of a group's records, in order.
-struct Placing {
+struct GroupLayout {
     seed: u32,
     start: Lsn,
     at: usize,
@@ -414,7 +414,7 @@ struct Placing {
     sealed: Vec<SealEntry>,
 }
 
-impl Placing {
+impl GroupLayout {
     /// Fills in the header of a record whose payload is already in place.
     fn place(&mut self, bytes: &mut BytesMut, head: RecordHeader) {
         let mut head = RecordHeader {

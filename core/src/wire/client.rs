@@ -35,10 +35,11 @@ mod user;
 mod views;
 
 pub use client_connection::{
-    AnswerError, ClientConnection, Explained, Heard, ReadPoint, Rejection, ServerMessage, ServerRow,
+    AnswerError, ClientConnection, Explained, ReadPoint, Rejection, Response, ServerMessage,
+    ServerRow,
 };
 pub use registers::RegisterError;
-pub use server_connection::{Asked, ServerConnection};
+pub use server_connection::{IncomingRequest, ServerConnection};
 
 /// The version of this protocol.
 pub const VERSION: u16 = 1;

@@ -42,7 +42,7 @@ const KIND_BOOTSTRAP: u8 = 3;
 /// The sender of a frame, and the log that it is about. Every frame has it, so that a frame of
 /// another server or log is never accepted.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Header {
+pub struct FrameHeader {
     /// The replication group that the message is for.
     pub group: GroupId,
     /// The [`cluster_hash`] of the sender's cluster.
@@ -64,7 +64,7 @@ pub fn cluster_hash(cluster: ClusterId) -> u64 {
 
 /// The content of a frame.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Body {
+pub enum FrameBody {
     /// The first frame of each side.
     Hello(Hello),
     /// The last frame to a peer that is refused. The connection is closed after it.
@@ -80,21 +80,21 @@ pub enum Body {
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Frame {
     /// The sender of the frame.
-    pub header: Header,
+    pub header: FrameHeader,
     /// The content of the frame.
-    pub body: Body,
+    pub body: FrameBody,
 }
 
 /// An encoded frame: the head, followed by the parts in order.
 #[derive(Clone, Debug)]
-pub struct Encoded {
+pub struct EncodedFrame {
     /// The fixed header and the postcard head.
     pub head: Bytes,
     /// Entries and commands, whose memory is shared with their other users.
     pub parts: Vec<Bytes>,
 }
 
-impl Encoded {
+impl EncodedFrame {
     /// The length of the whole frame.
     pub fn len(&self) -> usize {
         self.head.len() + self.parts.iter().map(Bytes::len).sum::<usize>()
@@ -183,30 +183,35 @@ pub enum FrameError {
     #[error("the frame's sender is not the one that said hello: {expected:?}, found {found:?}")]
     Sender {
         /// The header that the hello announced.
-        expected: Header,
+        expected: FrameHeader,
         /// The header of the frame.
-        found: Header,
+        found: FrameHeader,
     },
 }
 
 /// Encodes one frame.
 ///
 /// Panics if it is larger than [`FRAME_BYTES_MAX`]. The code that makes a message limits its size.
-pub fn encode(header: &Header, body: &Body) -> Encoded {
+pub fn encode(header: &FrameHeader, body: &FrameBody) -> EncodedFrame {
     match body {
-        Body::Hello(hello) => {
+        FrameBody::Hello(hello) => {
             let group = GroupId::new(hello.level);
-            seal(&Header { group, ..*header }, KIND_HELLO, hello, Vec::new())
+            seal(
+                &FrameHeader { group, ..*header },
+                KIND_HELLO,
+                hello,
+                Vec::new(),
+            )
         }
-        Body::Refused(refusal) => seal(header, KIND_REFUSED, refusal, Vec::new()),
-        Body::Message(message) => encode_message(header, message),
-        Body::Bootstrap(message) => seal(header, KIND_BOOTSTRAP, message, Vec::new()),
+        FrameBody::Refused(refusal) => seal(header, KIND_REFUSED, refusal, Vec::new()),
+        FrameBody::Message(message) => encode_message(header, message),
+        FrameBody::Bootstrap(message) => seal(header, KIND_BOOTSTRAP, message, Vec::new()),
     }
 }
 
 /// Encodes one message. Its entries are shared instead of copied. Panics like [`encode`].
-pub fn encode_message(header: &Header, message: &Message) -> Encoded {
-    let mut parts = codec::Sending::default();
+pub fn encode_message(header: &FrameHeader, message: &Message) -> EncodedFrame {
+    let mut parts = codec::FrameWriter::default();
     let head = codec::MessageHead::of(message, &mut parts);
     seal(header, KIND_MESSAGE, &head, parts.0)
 }
@@ -242,25 +247,25 @@ pub fn parse(frame: &Bytes) -> Result<Frame, FrameError> {
     let (kind, mut header) = parse_header(frame)?;
     let head = frame.get(HEADER_BYTES..).unwrap_or_default();
     let body = match kind {
-        KIND_HELLO => Body::Hello(Hello {
+        KIND_HELLO => FrameBody::Hello(Hello {
             level: core::mem::replace(&mut header.group, GroupId::new(0)).get(),
             ..whole_head(head)?
         }),
-        KIND_REFUSED => Body::Refused(whole_head(head)?),
-        KIND_BOOTSTRAP => Body::Bootstrap(whole_head(head)?),
+        KIND_REFUSED => FrameBody::Refused(whole_head(head)?),
+        KIND_BOOTSTRAP => FrameBody::Bootstrap(whole_head(head)?),
         KIND_MESSAGE => {
             let (head, rest) = take_head::<codec::MessageHead>(head)?;
             let mut parts = codec::FrameReader::new(frame, frame.len() - rest.len());
             let message = head.message(&mut parts)?;
             parts.finish()?;
-            Body::Message(message)
+            FrameBody::Message(message)
         }
         found => return Err(FrameError::Kind { found }),
     };
     Ok(Frame { header, body })
 }
 
-fn parse_header(frame: &[u8]) -> Result<(u8, Header), FrameError> {
+fn parse_header(frame: &[u8]) -> Result<(u8, FrameHeader), FrameError> {
     let mut head = frame;
     let (_length, found) = (head.get_u32_le(), head.get_u32_le());
     let expected = crc32fast::hash(head);
@@ -274,7 +279,7 @@ fn parse_header(frame: &[u8]) -> Result<(u8, Header), FrameError> {
     if reserved != 0 {
         return Err(FrameError::NotCanonical { offset: 10 });
     }
-    let header = Header {
+    let header = FrameHeader {
         group: GroupId::new(head.get_u32_le()),
         cluster: head.get_u64_le(),
         epoch: Epoch::new(head.get_u64_le()),
@@ -311,7 +316,7 @@ const fn ends_at(expected: usize, found: usize) -> Result<(), FrameError> {
     Ok(())
 }
 
-fn seal<T: Serialize>(header: &Header, kind: u8, head: &T, parts: Vec<Bytes>) -> Encoded {
+fn seal<T: Serialize>(header: &FrameHeader, kind: u8, head: &T, parts: Vec<Bytes>) -> EncodedFrame {
     let mut bytes = Vec::with_capacity(HEADER_BYTES + 64);
     bytes.put_u64_le(0); // length and CRC are filled in at the end
     bytes.put_u8(VERSION);
@@ -341,7 +346,7 @@ fn seal<T: Serialize>(header: &Header, kind: u8, head: &T, parts: Vec<Bytes>) ->
     let mut prefix = bytes.get_mut(..PREFIX_BYTES).unwrap_or_default();
     prefix.put_u32_le(length);
     prefix.put_u32_le(crc.finalize());
-    Encoded {
+    EncodedFrame {
         head: bytes.into(),
         parts,
     }

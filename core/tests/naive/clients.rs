@@ -7,21 +7,21 @@ mod metadata;
 mod servers;
 
 use crate::model::commands::make_other;
-use crate::observe::{Known, Observation};
-use crate::strategy::{Again, Ask, Asked, Sender};
+use crate::observe::{Observation, ReadTargets};
+use crate::strategy::{RequestSpec, RetryKind, Sender, TimedRequest};
 use bytes::Bytes;
 use callers::Caller;
 use claims::{after_of, grace_of, ttl_of};
-use servers::Named;
+use servers::RetryableGrant;
 use tenure_core::base::ids::{Boot, ChangeId, Fence, NodeId, SessionId, TicketId, Version, ZoneId};
 use tenure_core::base::level::Level;
 use tenure_core::config::{Access, Change};
 use tenure_core::protocol::answer::{Answer, Event, Grant};
 use tenure_core::protocol::command::{
-    Cause, Client, Command, CommandId, Configure, Force, Kill, Mode, Operation, Validity,
+    Cause, Command, CommandId, Configure, Force, Kill, Mode, Operation, RetryIdentity, Validity,
 };
 use tenure_core::protocol::key::{Key, Value};
-use tenure_core::protocol::lock_set::Parts;
+use tenure_core::protocol::lock_set::LockSet;
 
 /// Drawn numbers from here on mean the grant that is being changed.
 const CHANGES: u8 = 5;
@@ -36,8 +36,8 @@ pub(crate) struct Lease {
     pub(crate) renewals: u32,
 }
 
-pub(crate) struct Book {
-    pub(crate) known: Known,
+pub(crate) struct Clients {
+    pub(crate) known: ReadTargets,
     level: Level,
     window: u64,
     /// The living grants are the last ones.
@@ -48,7 +48,7 @@ pub(crate) struct Book {
     requests: Vec<(TicketId, CommandId)>,
     /// The waiting claims of clients that can ask again, and the answers with their grants.
     named_tickets: Vec<(TicketId, Option<SessionId>)>,
-    named_grants: Vec<Named>,
+    named_grants: Vec<RetryableGrant>,
     /// The waiting claims without an offer.
     waiting: Vec<(ZoneId, Key, TicketId)>,
     /// The versions of what is written on locks.
@@ -65,7 +65,7 @@ pub(crate) struct Book {
     names: u128,
 }
 
-impl Book {
+impl Clients {
     pub(crate) fn new(zones: &[ZoneId], window: u64, level: Level) -> Self {
         let path = |path| Key::from_path(path).expect("a path");
         let pairs = [
@@ -74,10 +74,10 @@ impl Book {
         ];
         let pairs = Key::from_pairs(&pairs).expect("pairs");
         Self {
-            known: Known {
+            known: ReadTargets {
                 zones: zones.to_vec(),
                 keys: vec![path("a"), path("b"), path("pool"), pairs],
-                ..Known::default()
+                ..ReadTargets::default()
             },
             level,
             window,
@@ -217,13 +217,13 @@ impl Book {
 
     /// The command that a drawn request means in an entry of this time. `None` if nothing exists
     /// yet that it could refer to.
-    pub(crate) fn command(&mut self, asked: &Asked, now: u64) -> Option<Command> {
+    pub(crate) fn command(&mut self, asked: &TimedRequest, now: u64) -> Option<Command> {
         let ask = &asked.ask;
-        if let Ask::Forwarded { nth } = ask {
+        if let RequestSpec::Forwarded { nth } = ask {
             return self.nth_sent(*nth).cloned();
         }
         let mut command = match ask {
-            Ask::Again { nth, how } => self.again(*nth, how)?,
+            RequestSpec::Again { nth, how } => self.again(*nth, how)?,
             _ => self.request(ask)?,
         };
         if self.is_busy(&command) {
@@ -241,23 +241,23 @@ impl Book {
         Some(command)
     }
 
-    fn request(&mut self, ask: &Ask) -> Option<Command> {
+    fn request(&mut self, ask: &RequestSpec) -> Option<Command> {
         Some(match ask {
-            Ask::Acquire(claim) => self.claim(claim),
-            Ask::Release { .. }
-            | Ask::Transfer { .. }
-            | Ask::Renew { .. }
-            | Ask::Convert { .. }
-            | Ask::Force { .. } => return self.about_a_grant(ask),
-            Ask::Cancel { sender, ticket } => {
+            RequestSpec::Acquire(claim) => self.claim(claim),
+            RequestSpec::Release { .. }
+            | RequestSpec::Transfer { .. }
+            | RequestSpec::Renew { .. }
+            | RequestSpec::Convert { .. }
+            | RequestSpec::Force { .. } => return self.about_a_grant(ask),
+            RequestSpec::Cancel { sender, ticket } => {
                 let (zone, ticket) = self.ticket(*ticket)?;
                 self.from(sender, zone, Operation::Cancel { ticket })
             }
-            Ask::Confirm { ticket, .. } => {
+            RequestSpec::Confirm { ticket, .. } => {
                 let (zone, ticket) = self.ticket(*ticket)?;
                 self.from(&Sender::Anonymous, zone, Operation::Confirm { ticket })
             }
-            Ask::Left {
+            RequestSpec::Left {
                 ticket,
                 by,
                 last,
@@ -271,13 +271,13 @@ impl Book {
                 };
                 self.from(&Sender::Anonymous, zone, left)
             }
-            Ask::Unheard { answer } => return self.unheard(*answer),
-            Ask::Open { .. }
-            | Ask::KeepAlive { .. }
-            | Ask::Detach { .. }
-            | Ask::Close { .. }
-            | Ask::Kill { .. } => return self.about_a_session(ask),
-            Ask::Resize {
+            RequestSpec::Unheard { answer } => return self.unheard(*answer),
+            RequestSpec::Open { .. }
+            | RequestSpec::KeepAlive { .. }
+            | RequestSpec::Detach { .. }
+            | RequestSpec::Close { .. }
+            | RequestSpec::Kill { .. } => return self.about_a_session(ask),
+            RequestSpec::Resize {
                 sender,
                 zone,
                 key,
@@ -288,9 +288,11 @@ impl Book {
                 let capacity = u32::from(*capacity);
                 self.from(sender, zone_of(*zone), Operation::Resize { key, capacity })
             }
-            Ask::Write(writing) => return self.write(writing),
-            Ask::Access(drawn) => command(zone_of(0), Client::None, self.access(*drawn)),
-            Ask::Pass {
+            RequestSpec::Write(writing) => return self.write(writing),
+            RequestSpec::Access(drawn) => {
+                command(zone_of(0), RetryIdentity::None, self.access(*drawn))
+            }
+            RequestSpec::Pass {
                 sender,
                 grant,
                 key,
@@ -299,14 +301,14 @@ impl Book {
                 let (zone, pass) = self.pass(*grant, *key, *fence)?;
                 self.from(sender, zone, pass)
             }
-            Ask::Wrong { sender, what } => self.wrong(sender, *what),
-            Ask::Again { .. } | Ask::Forwarded { .. } => return None,
+            RequestSpec::Wrong { sender, what } => self.wrong(sender, *what),
+            RequestSpec::Again { .. } | RequestSpec::Forwarded { .. } => return None,
         })
     }
 
-    fn about_a_grant(&mut self, ask: &Ask) -> Option<Command> {
+    fn about_a_grant(&mut self, ask: &RequestSpec) -> Option<Command> {
         Some(match ask {
-            Ask::Release {
+            RequestSpec::Release {
                 sender,
                 grant,
                 key,
@@ -316,7 +318,7 @@ impl Book {
                 let all = *all;
                 self.from(sender, zone, Operation::Release { key, fence, all })
             }
-            Ask::Transfer {
+            RequestSpec::Transfer {
                 sender,
                 grant,
                 key,
@@ -325,14 +327,14 @@ impl Book {
                 let (zone, transfer) = self.heir(*grant, *key, *ticket)?;
                 self.from(sender, zone, transfer)
             }
-            Ask::Renew {
+            RequestSpec::Renew {
                 sender, grant, ttl, ..
             } => {
                 let (zone, fence, key) = self.grant(*grant, 0)?;
                 let ttl_ms = ttl.map(ttl_of);
                 self.from(sender, zone, Operation::Renew { key, fence, ttl_ms })
             }
-            Ask::Convert {
+            RequestSpec::Convert {
                 sender,
                 grant,
                 parts,
@@ -341,7 +343,7 @@ impl Book {
                 let (zone, convert) = self.convert(*grant, parts, *wait)?;
                 self.from(sender, zone, Operation::Convert(convert))
             }
-            Ask::Force {
+            RequestSpec::Force {
                 sender,
                 grant,
                 key,
@@ -365,9 +367,9 @@ impl Book {
         })
     }
 
-    fn about_a_session(&mut self, ask: &Ask) -> Option<Command> {
+    fn about_a_session(&mut self, ask: &RequestSpec) -> Option<Command> {
         Some(match ask {
-            Ask::Open {
+            RequestSpec::Open {
                 sender,
                 zone,
                 ttl,
@@ -384,19 +386,19 @@ impl Book {
                 };
                 self.from(sender, zone_of(*zone), open)
             }
-            Ask::KeepAlive { session, .. } => {
+            RequestSpec::KeepAlive { session, .. } => {
                 let (zone, session) = self.session(*session)?;
                 self.from(&Sender::Anonymous, zone, Operation::KeepAlive { session })
             }
-            Ask::Detach { session, .. } => {
+            RequestSpec::Detach { session, .. } => {
                 let (zone, session) = self.session(*session)?;
                 self.from(&Sender::Anonymous, zone, Operation::Detach { session })
             }
-            Ask::Close { sender, session } => {
+            RequestSpec::Close { sender, session } => {
                 let (zone, session) = self.session(*session)?;
                 self.from(sender, zone, Operation::CloseSession { session })
             }
-            Ask::Kill { sender, session } => {
+            RequestSpec::Kill { sender, session } => {
                 let (zone, session) = self.session(*session)?;
                 let cause = cause("it hangs");
                 self.from(sender, zone, Operation::Kill(Kill { session, cause }))
@@ -406,23 +408,23 @@ impl Book {
     }
 
     /// Sends an earlier request again under its name, or another request under that name.
-    fn again(&self, nth: u8, how: &Again) -> Option<Command> {
+    fn again(&self, nth: u8, how: &RetryKind) -> Option<Command> {
         let mut command = self.nth_sent(nth)?.clone();
         match how {
-            Again::Same => {}
-            Again::OtherWait => match &mut command.operation {
+            RetryKind::Same => {}
+            RetryKind::OtherWait => match &mut command.operation {
                 Operation::Acquire(claim) => claim.wait_ms += 1000,
                 Operation::Convert(convert) => convert.wait_ms += 1000,
                 _ => return None,
             },
-            Again::OtherLocks => match &mut command.operation {
+            RetryKind::OtherLocks => match &mut command.operation {
                 Operation::Acquire(claim) if claim.any.is_some() => {
                     claim.any = Some(nth);
-                    claim.parts = Parts::one(self.known.keys[1].clone(), Mode::Exclusive);
+                    claim.parts = LockSet::one(self.known.keys[1].clone(), Mode::Exclusive);
                 }
                 _ => return None,
             },
-            Again::OtherRequest => make_other(&mut command.operation, &self.known.keys)?,
+            RetryKind::OtherRequest => make_other(&mut command.operation, &self.known.keys)?,
         }
         Some(command)
     }
@@ -503,7 +505,7 @@ impl Book {
 }
 
 /// A command that has not reached a server yet.
-pub(crate) const fn command(zone: ZoneId, client: Client, operation: Operation) -> Command {
+pub(crate) const fn command(zone: ZoneId, client: RetryIdentity, operation: Operation) -> Command {
     let command_id = CommandId {
         node: NodeId::new(1),
         boot: Boot::new(1),

@@ -3,7 +3,7 @@
 use crate::input::Input;
 use crate::model::commands::answer_word;
 use tenure_core::protocol::answer::{Answer, Event, Loss, Refusal, Table};
-use tenure_core::protocol::command::{Client, Command, Operation};
+use tenure_core::protocol::command::{Command, Operation, RetryIdentity};
 
 /// The name of every event. The only drawn changes of the configuration close and open a zone.
 pub(crate) const WORDS: &[&str] = &[
@@ -155,7 +155,7 @@ fn special_word(asked: &Command, answer: &Answer) -> Option<&'static str> {
     let Answer::Refused(refusal) = answer else {
         return None;
     };
-    let in_session = matches!(asked.client, Client::Session { .. });
+    let in_session = matches!(asked.client, RetryIdentity::Session { .. });
     Some(match (&asked.operation, refusal) {
         (Operation::Transfer { .. }, Refusal::Held { .. }) => "not handed on: held",
         (Operation::Transfer { .. }, Refusal::NotHeld) => "not handed on: not-held",

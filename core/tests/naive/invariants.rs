@@ -23,33 +23,33 @@ use crate::input::{Input, Kind};
 use crate::observe::Observation;
 use connections::Report;
 use dedup::Request;
-use lock_delay::Kept;
-use metadata::Written;
+use lock_delay::DelayedGrant;
+use metadata::LockMetadata;
 use min_fence::Gate;
-use queue_order::Came;
-use revoked::Wanted;
+use queue_order::Arrival;
+use revoked::Revocation;
 use tenure_core::base::ids::{Boot, ChangeId, Fence, NodeId, SessionId, TicketId, Version, ZoneId};
 use tenure_core::base::level::Level;
 use tenure_core::base::limits::{GRACE, GRACE_INTERVAL};
 use tenure_core::config::Access;
 use tenure_core::machine::Limits;
 use tenure_core::protocol::answer::{Answer, Event};
-use tenure_core::protocol::command::{Command, CommandId, Life};
-use tenure_core::protocol::lock_set::Parts;
-use waiter_presence::Callers;
+use tenure_core::protocol::command::{Command, CommandId, Lifetime};
+use tenure_core::protocol::lock_set::LockSet;
+use waiter_presence::ClientPresence;
 
 /// A broken promise, and the evidence.
 #[derive(Debug)]
-pub(crate) struct Broken(pub(crate) &'static str, pub(crate) String);
+pub(crate) struct Violation(pub(crate) &'static str, pub(crate) String);
 
-pub(crate) type Checked = Result<(), Broken>;
+pub(crate) type Checked = Result<(), Violation>;
 
 /// Returns the promise as an error if it does not hold.
 pub(crate) fn hold(holds: bool, promise: &'static str, shown: impl FnOnce() -> String) -> Checked {
     if holds {
         Ok(())
     } else {
-        Err(Broken(promise, shown()))
+        Err(Violation(promise, shown()))
     }
 }
 
@@ -85,14 +85,14 @@ pub(crate) struct Ledger {
     highest: Vec<(ZoneId, Fence)>,
     /// The fences of this entry.
     granted: Vec<(ZoneId, Fence)>,
-    held: Vec<Held>,
-    kept: Vec<Kept>,
-    written: Vec<Written>,
+    held: Vec<LiveGrant>,
+    kept: Vec<DelayedGrant>,
+    written: Vec<LockMetadata>,
     gates: Vec<Gate>,
     /// The highest version that was reported.
     newest: Version,
-    waiting: Vec<Waiting>,
-    sessions: Vec<Alive>,
+    waiting: Vec<WaitingClaim>,
+    sessions: Vec<LiveSession>,
     /// The access to the first zone, and the last change of the configuration.
     access: Access,
     configured: ChangeId,
@@ -101,18 +101,18 @@ pub(crate) struct Ledger {
     answered: Vec<CommandId>,
     requests: Vec<Request>,
     /// Grants that replaced others in this entry by a conversion, and the requested change.
-    anew: Vec<(ZoneId, Fence, Parts)>,
+    anew: Vec<(ZoneId, Fence, LockSet)>,
     boots: Vec<(NodeId, Boot)>,
     /// The clients to which a holder handed a lock in this entry, and the locks.
-    chosen: Vec<(ZoneId, TicketId, Parts)>,
+    chosen: Vec<(ZoneId, TicketId, LockSet)>,
 }
 
-struct Held {
+struct LiveGrant {
     zone: ZoneId,
     fence: Fence,
-    parts: Parts,
+    parts: LockSet,
     session: Option<SessionId>,
-    life: Life,
+    life: Lifetime,
     /// Whether it was requested without an end. It may still live with its session.
     is_static: bool,
     /// The end of the grant itself.
@@ -122,32 +122,32 @@ struct Held {
     /// How often the lease was renewed under this fence.
     renewals: u32,
     /// Set if an operator revoked it.
-    wanted: Option<Wanted>,
+    wanted: Option<Revocation>,
     entered: u32,
     delay_ms: u64,
 }
 
-struct Waiting {
+struct WaitingClaim {
     zone: ZoneId,
     id: TicketId,
-    parts: Parts,
+    parts: LockSet,
     /// Whether any of the locks is enough.
     any: bool,
     /// The alternatives when the claim came.
-    any_of: Option<Parts>,
-    life: Life,
+    any_of: Option<LockSet>,
+    life: Lifetime,
     session: Option<SessionId>,
-    came: Came,
+    came: Arrival,
     /// The end of the wait, of the time for which its position is kept, or of the offer.
     ends: u64,
     waits_until: u64,
-    callers: Callers,
+    callers: ClientPresence,
     offered: bool,
     /// The grant that it converts.
     converts: Option<Fence>,
 }
 
-struct Alive {
+struct LiveSession {
     zone: ZoneId,
     id: SessionId,
     ttl_ms: u64,
@@ -192,7 +192,7 @@ impl Ledger {
 
     /// The leases, as their holders know them.
     pub(crate) fn leases(&self) -> Vec<Lease> {
-        let lease = |held: &Held| {
+        let lease = |held: &LiveGrant| {
             Some(Lease {
                 place: (held.zone, held.fence),
                 ends: held.leased_until?,
@@ -298,9 +298,9 @@ impl Ledger {
     }
 
     /// Whether a wait has ended. A conversion also ends with its grant.
-    fn is_wait_over(&self, waiting: &Waiting) -> bool {
+    fn is_wait_over(&self, waiting: &WaitingClaim) -> bool {
         let changes =
-            |held: &&Held| held.zone == waiting.zone && Some(held.fence) == waiting.converts;
+            |held: &&LiveGrant| held.zone == waiting.zone && Some(held.fence) == waiting.converts;
         let is_lost = waiting.converts.is_some()
             && !self
                 .held

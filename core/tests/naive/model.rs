@@ -1,7 +1,7 @@
 //! The lock model as docs/LOCKS.md promises it, made of lists and loops over them. It was written
 //! without a look at `machine`, and shares only the types of commands and answers with it.
 //!
-//! Where the promises leave a choice, the model takes it from the machine through `Seen`: the
+//! Where the promises leave a choice, the model takes it from the machine through `MachineChoices`: the
 //! numbers of fences, tickets, sessions and versions; the order of events in one entry (but the
 //! answer to a command follows the ends that it caused); which of several true refusals is
 //! reported; which holders a refusal names; and which lock a waiting claim for any gets, if several
@@ -68,19 +68,19 @@ use crate::observe::Observation;
 pub(crate) use compatible::{compatible, covers};
 use connections::Report;
 pub(crate) use dedup::is_same;
-use lock_delay::Lost;
-use machine_choices::Seen;
+use lock_delay::DelayedGrant;
+use machine_choices::MachineChoices;
 use tenure_core::base::ids::{Fence, RequestId, SessionId, TicketId, ZoneId};
 use tenure_core::base::level::Level;
 use tenure_core::base::limits::{DEDUPE_MS, GRACE, GRACE_INTERVAL};
 use tenure_core::config::{Access, ConfigVersion};
 use tenure_core::machine::Limits;
 use tenure_core::protocol::answer::{Answer, Blocker, Event, Loss, Refusal};
-use tenure_core::protocol::command::{Command, CommandId, Configure, Life, Operation};
+use tenure_core::protocol::command::{Command, CommandId, Configure, Lifetime, Operation};
 use tenure_core::protocol::key::Key;
-use tenure_core::protocol::lock_set::Parts;
-use tenure_core::query::CardView;
-use waiter_presence::{Callers, Server};
+use tenure_core::protocol::lock_set::LockSet;
+use tenure_core::query::MetadataView;
+use waiter_presence::{ClientPresence, Server};
 
 const MS: u64 = 1_000_000;
 const SECOND: u64 = 1_000 * MS;
@@ -111,7 +111,7 @@ struct Zone {
     /// In the order in which they were granted.
     grants: Vec<Grant>,
     /// Lost grants whose lock delay still lasts.
-    lost: Vec<Lost>,
+    lost: Vec<DelayedGrant>,
     /// In the order of arrival. The queue of a lock consists of the tickets with its key, ordered
     /// by `turn`.
     tickets: Vec<Ticket>,
@@ -119,14 +119,14 @@ struct Zone {
     /// All sessions that operators ended.
     killed: Vec<SessionId>,
     /// Requests with a key, and their results.
-    keyed: Vec<Remembered>,
+    keyed: Vec<RememberedRequest>,
     /// Static grants that a client can ask for again, each with the requests that were answered with
     /// it. A server reports those whose client did not get the answer.
     told: Vec<(Fence, Vec<CommandId>)>,
     /// The capacities of locks that are in use by permits.
     capacities: Vec<(Key, u32)>,
     /// What is written on locks.
-    cards: Vec<(Key, CardView)>,
+    cards: Vec<(Key, MetadataView)>,
     /// Whether a refusal is left for the next entry.
     late: bool,
 }
@@ -134,8 +134,8 @@ struct Zone {
 #[derive(Clone)]
 struct Grant {
     fence: Fence,
-    parts: Parts,
-    life: Life,
+    parts: LockSet,
+    life: Lifetime,
     session: Option<SessionId>,
     holder: bytes::Bytes,
     since: Nanos,
@@ -156,8 +156,8 @@ struct Grant {
 #[derive(Clone)]
 struct Ticket {
     id: TicketId,
-    parts: Parts,
-    life: Life,
+    parts: LockSet,
+    life: Lifetime,
     session: Option<SessionId>,
     holder: bytes::Bytes,
     since: Nanos,
@@ -165,7 +165,7 @@ struct Ticket {
     /// which the position is kept.
     until: Nanos,
     waits_until: Nanos,
-    callers: Callers,
+    callers: ClientPresence,
     offered: bool,
     reentrant: bool,
     delay_ms: u64,
@@ -191,25 +191,25 @@ struct Session {
     /// Grants that an operator took or revoked.
     taken: Vec<Fence>,
     done_through: u64,
-    answers: Vec<Remembered>,
+    answers: Vec<RememberedRequest>,
 }
 
 /// The result of a request that may be retried.
-struct Remembered {
-    name: Name,
+struct RememberedRequest {
+    name: RetryName,
     operation: Operation,
-    what: What,
+    what: RequestOutcome,
     /// When it is forgotten. `None` while its ticket or grant lives, and in a session.
     until: Option<Nanos>,
 }
 
 #[derive(Clone, Copy, Eq, PartialEq)]
-enum Name {
+enum RetryName {
     Key(RequestId),
     Seq(u64),
 }
 
-enum What {
+enum RequestOutcome {
     Said(Answer),
     Waits(TicketId),
     Holds(Fence),
@@ -235,7 +235,7 @@ impl Model {
         events: &[Event],
         after: &Observation,
     ) -> Vec<Event> {
-        let seen = Seen::new(events, after);
+        let seen = MachineChoices::new(events, after);
         let mut said = Vec::new();
         // A later leader may propose an older entry again, but the agreed time never goes back.
         let now = self.now.max(input.stamp);
@@ -291,7 +291,13 @@ impl Model {
     }
 
     /// Executes a command, unless an earlier copy in the log was executed already.
-    fn hear(&mut self, command: &Command, now: Nanos, seen: &Seen<'_>, said: &mut Vec<Event>) {
+    fn hear(
+        &mut self,
+        command: &Command,
+        now: Nanos,
+        seen: &MachineChoices<'_>,
+        said: &mut Vec<Event>,
+    ) {
         if self.command_ids.contains(&command.command_id) {
             return;
         }
@@ -332,7 +338,7 @@ impl Zone {
         &mut self,
         now: Nanos,
         limits: &Limits,
-        seen: &Seen<'_>,
+        seen: &MachineChoices<'_>,
         said: &mut Vec<Event>,
     ) {
         self.lost.retain(|lost| now < lost.until);
@@ -365,7 +371,7 @@ impl Zone {
     }
 
     /// The possible reasons why a wait has ended: its grant, its session, or its own timeout.
-    fn why_over(&self, ticket: &Ticket, now: Nanos, seen: &Seen<'_>) -> Vec<Answer> {
+    fn why_over(&self, ticket: &Ticket, now: Nanos, seen: &MachineChoices<'_>) -> Vec<Answer> {
         let over = |until: Nanos| until <= now;
         let mut grants = self.grants.iter();
         let changed = grants.find(|grant| Some(grant.fence) == ticket.converts);
@@ -384,7 +390,7 @@ impl Zone {
 
     /// The refusal of a claim whose time is over. If it ends before its timeout, it has lost its
     /// client.
-    fn out_of_time(&self, ticket: &Ticket, now: Nanos, seen: &Seen<'_>) -> Refusal {
+    fn out_of_time(&self, ticket: &Ticket, now: Nanos, seen: &MachineChoices<'_>) -> Refusal {
         let early = match self.level {
             Level::FIRST => ticket.offered,
             _ => ticket.waits_until > now,
@@ -415,7 +421,7 @@ impl Zone {
         why: &Refusal,
         loss: Option<&Loss>,
         now: Nanos,
-        seen: &Seen<'_>,
+        seen: &MachineChoices<'_>,
         said: &mut Vec<Event>,
     ) -> Vec<Event> {
         self.sessions.retain(|s| s.id != session);
@@ -446,7 +452,7 @@ impl Zone {
     /// Ends a grant with all its keys. The answer to its request is kept for a while from now on.
     fn take_grant(&mut self, fence: Fence, now: Nanos) -> Grant {
         for kept in &mut self.keyed {
-            if matches!(kept.what, What::Holds(of) if of == fence) {
+            if matches!(kept.what, RequestOutcome::Holds(of) if of == fence) {
                 kept.until = Some(forgotten_at(now));
             }
         }
@@ -465,14 +471,14 @@ impl Zone {
         }
         let sessions = self.sessions.iter_mut().flat_map(|s| &mut s.answers);
         for kept in self.keyed.iter_mut().chain(sessions) {
-            if !matches!(kept.what, What::Waits(ticket) if ticket == id) {
+            if !matches!(kept.what, RequestOutcome::Waits(ticket) if ticket == id) {
                 continue;
             }
             if let Answer::Granted(grant) = &answer {
-                kept.what = What::Holds(grant.fence);
+                kept.what = RequestOutcome::Holds(grant.fence);
             } else {
-                kept.what = What::Said(answer.clone());
-                kept.until = matches!(kept.name, Name::Key(_)).then(|| forgotten_at(now));
+                kept.what = RequestOutcome::Said(answer.clone());
+                kept.until = matches!(kept.name, RetryName::Key(_)).then(|| forgotten_at(now));
             }
         }
         said.push(Event::Ended { ticket: id, answer });

@@ -9,7 +9,7 @@ use tenure_core::query::{self, Verdict};
 
 /// What to read after each entry.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Known {
+pub(crate) struct ReadTargets {
     pub(crate) zones: Vec<ZoneId>,
     pub(crate) keys: Vec<Key>,
     /// The latest tickets, including those that have ended.
@@ -28,7 +28,7 @@ pub(crate) struct Observation {
 }
 
 impl Observation {
-    pub(crate) fn of(machine: &Machine, known: &Known) -> Self {
+    pub(crate) fn of(machine: &Machine, known: &ReadTargets) -> Self {
         let now = machine.stamp();
         let mut seen = Self {
             now: now.as_nanos(),
@@ -127,7 +127,7 @@ fn labels_find(
 /// checks them a moment later by the leader's clock, when more has ended.
 pub(crate) fn reads_agree(
     machine: &Machine,
-    known: &Known,
+    known: &ReadTargets,
     later: ClusterTime,
 ) -> Result<(), String> {
     for zone in &known.zones {

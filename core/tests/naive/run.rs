@@ -1,13 +1,13 @@
 //! Runs the machine and the model, and compares them.
 
-use crate::clients::Book;
+use crate::clients::Clients;
 use crate::event_names::{self, WORDS};
 use crate::input::{Input, Kind};
-use crate::invariants::{self, Broken, Ledger};
+use crate::invariants::{self, Ledger, Violation};
 use crate::model::Model;
 use crate::observe::{Observation, reads_agree};
 use crate::seeds::{config, fixed_runner};
-use crate::strategy::{self, Ask, Asked, Gap, Sender, Step};
+use crate::strategy::{self, RequestSpec, Sender, Step, TimeGap, TimedRequest};
 use core::sync::atomic::AtomicU32;
 use core::sync::atomic::Ordering::Relaxed;
 use core::time::Duration;
@@ -17,8 +17,8 @@ use proptest::test_runner::TestCaseError;
 use std::collections::BTreeMap;
 use tenure_core::base::ids::{ClusterId, NodeId, Seed, Slot, ZoneId};
 use tenure_core::base::level::Level;
-use tenure_core::config::{Member, Shared};
-use tenure_core::machine::snapshot::{Restore, Slice};
+use tenure_core::config::{Member, SharedConfig};
+use tenure_core::machine::snapshot::{SnapshotRestorer, SnapshotSlice};
 use tenure_core::machine::{Limits, Machine};
 use tenure_core::protocol::answer::{Answer, Event, Refusal};
 
@@ -42,18 +42,18 @@ pub(crate) fn tight() -> Limits {
 }
 
 /// The configuration, with all servers that can be drawn.
-pub(crate) fn cluster() -> Shared {
+pub(crate) fn cluster() -> SharedConfig {
     let member = |node| Member {
         node: NodeId::new(node),
         peer: format!("10.0.0.{node}:1"),
         ..Member::default()
     };
     let members = (1..4).map(member).collect();
-    Shared::genesis(ClusterId([7; 16]), members).expect("a cluster")
+    SharedConfig::genesis(ClusterId([7; 16]), members).expect("a cluster")
 }
 
 /// How often each kind of event occurred.
-pub(crate) type Met = BTreeMap<String, u64>;
+pub(crate) type Coverage = BTreeMap<String, u64>;
 
 struct World {
     level: Level,
@@ -63,11 +63,11 @@ struct World {
     /// than the model. Neither order is promised, so only the promises are checked.
     model: Option<Model>,
     ledger: Ledger,
-    book: Book,
+    book: Clients,
     before: Observation,
     slot: u64,
     rounds: u64,
-    met: Met,
+    met: Coverage,
     /// The entries with their events. The latest are shown with a broken promise.
     told: Vec<(Input, Vec<Event>)>,
 }
@@ -80,11 +80,11 @@ impl World {
             machine: Machine::configured(limits, Seed::new(7)).in_cluster(cluster()),
             model: with_model.then(|| Model::new(limits, &ZONES, level)),
             ledger: Ledger::new(level, limits, &ZONES),
-            book: Book::new(&ZONES, limits.session_window, level),
+            book: Clients::new(&ZONES, limits.session_window, level),
             before: Observation::default(),
             slot: 0,
             rounds: 0,
-            met: Met::new(),
+            met: Coverage::new(),
             told: Vec::new(),
         };
         world.before = Observation::of(&world.machine, &world.book.known);
@@ -95,8 +95,8 @@ impl World {
     /// Starts the first leader, and opens a session in each zone. From then on there is no room for
     /// another zone.
     fn found(&mut self) {
-        let gap = || Gap::Millis(1);
-        let open = |zone| Ask::Open {
+        let gap = || TimeGap::Millis(1);
+        let open = |zone| RequestSpec::Open {
             sender: Sender::Anonymous,
             zone,
             ttl: 4,
@@ -104,14 +104,14 @@ impl World {
             threads: true,
             grace: None,
         };
-        let asks = [open(0), open(30)].map(|ask| Asked { ask, until: None });
+        let asks = [open(0), open(30)].map(|ask| TimedRequest { ask, until: None });
         let asks = asks.to_vec();
         self.step(&Step::Lead { gap: gap() }).expect("a leader");
         let opened = self.step(&Step::Batch { gap: gap(), asks });
         opened.expect("two sessions");
     }
 
-    fn step(&mut self, step: &Step) -> Result<(), Broken> {
+    fn step(&mut self, step: &Step) -> Result<(), Violation> {
         let (kind, gap, asks) = match step {
             Step::Batch { gap, asks } => (Kind::Batch, gap, asks.as_slice()),
             Step::Noop { gap } => (Kind::Noop, gap, [].as_slice()),
@@ -129,7 +129,7 @@ impl World {
         })
     }
 
-    fn apply(&mut self, input: &Input) -> Result<(), Broken> {
+    fn apply(&mut self, input: &Input) -> Result<(), Violation> {
         self.slot += 1;
         self.rounds += u64::from(input.kind == Kind::Lead);
         let mut events = Vec::new();
@@ -158,7 +158,7 @@ impl World {
         let later = self.machine.stamp().plus(Duration::from_millis(900));
         for at in [self.machine.stamp(), later] {
             reads_agree(&self.machine, &self.book.known, at)
-                .map_err(|shown| Broken("reads of one position agree", shown))?;
+                .map_err(|shown| Violation("reads of one position agree", shown))?;
         }
         self.compare(input, &events, &after, settled)?;
         self.book.look(&after, self.ledger.leases());
@@ -173,7 +173,7 @@ impl World {
         events: &[Event],
         after: &Observation,
         settled: bool,
-    ) -> Result<(), Broken> {
+    ) -> Result<(), Violation> {
         let Some(model) = &mut self.model else {
             return Ok(());
         };
@@ -208,7 +208,7 @@ impl World {
     }
 
     /// Another server takes over from a snapshot.
-    fn restart(&mut self) -> Result<(), Broken> {
+    fn restart(&mut self) -> Result<(), Violation> {
         let digest = self.machine.digest();
         self.machine.open_snapshot();
         self.machine = restored(&mut self.machine, self.limits);
@@ -217,17 +217,17 @@ impl World {
         same("a snapshot is the whole", &self.before, &after)
     }
 
-    fn stamp(&self, gap: &Gap) -> u64 {
+    fn stamp(&self, gap: &TimeGap) -> u64 {
         let now = self.machine.stamp().as_nanos();
         match gap {
-            Gap::Millis(ms) => now + ms * 1_000_000,
-            Gap::Back(ms) => now.saturating_sub(ms * 1_000_000),
-            Gap::Waited { nth, minutes, off } => {
+            TimeGap::Millis(ms) => now + ms * 1_000_000,
+            TimeGap::Back(ms) => now.saturating_sub(ms * 1_000_000),
+            TimeGap::Waited { nth, minutes, off } => {
                 let came = self.ledger.came(usize::from(*nth)).unwrap_or(now);
                 let until = came + u64::from(*minutes) * 60_000_000_000;
                 until.saturating_add_signed(i64::from(*off))
             }
-            Gap::End { nth, off } => {
+            TimeGap::End { nth, off } => {
                 let ends = match &self.model {
                     Some(model) => model.ends(),
                     None => self
@@ -255,12 +255,12 @@ pub(crate) fn restored(machine: &mut Machine, limits: Limits) -> Machine {
     let mut chunks = Vec::new();
     let id = loop {
         match machine.snapshot_slice(64).expect("one is open") {
-            Slice::More => {}
-            Slice::Chunk { bytes, .. } => chunks.push(bytes),
-            Slice::Done { id, .. } => break id,
+            SnapshotSlice::More => {}
+            SnapshotSlice::Chunk { bytes, .. } => chunks.push(bytes),
+            SnapshotSlice::Done { id, .. } => break id,
         }
     };
-    let mut restore = Restore::new(id, limits, Seed::new(machine.applied().get()));
+    let mut restore = SnapshotRestorer::new(id, limits, Seed::new(machine.applied().get()));
     for chunk in &chunks {
         restore.chunk(chunk).expect("its own snapshot");
     }
@@ -268,7 +268,7 @@ pub(crate) fn restored(machine: &mut Machine, limits: Limits) -> Machine {
 }
 
 /// Compares the events in any order. Only the order of an entry's own commands is promised.
-pub(crate) fn same_events(model: &[Event], machine: &[Event]) -> Result<(), Broken> {
+pub(crate) fn same_events(model: &[Event], machine: &[Event]) -> Result<(), Violation> {
     let sorted = |events: &[Event]| {
         let mut lines: Vec<String> = events.iter().map(|event| format!("{event:?}")).collect();
         lines.sort_unstable();
@@ -281,7 +281,7 @@ pub(crate) fn same<T: Eq + core::fmt::Debug>(
     what: &'static str,
     model: &T,
     machine: &T,
-) -> Result<(), Broken> {
+) -> Result<(), Violation> {
     invariants::hold(model == machine, what, || {
         format!("\n  model   {model:#?}\n  machine {machine:#?}")
     })
@@ -304,19 +304,19 @@ fn tell(slot: usize, input: &Input, events: &[Event]) -> String {
 
 /// Adds the latest entries to a broken promise.
 pub(crate) fn after_entries(
-    Broken(promise, shown): Broken,
+    Violation(promise, shown): Violation,
     told: &[(Input, Vec<Event>)],
-) -> Broken {
+) -> Violation {
     let latest = (1..).zip(told).skip(told.len().saturating_sub(TOLD));
     let latest = latest.map(|(slot, (input, events))| tell(slot, input, events));
     let told = latest.collect::<Vec<_>>().join("\n");
-    Broken(promise, format!("{shown}\n{told}"))
+    Violation(promise, format!("{shown}\n{told}"))
 }
 
 /// How many entries are shown before a broken promise.
 const TOLD: usize = 60;
 
-fn run(level: Level, limits: Limits, with_model: bool, steps: &[Step]) -> Result<World, Broken> {
+fn run(level: Level, limits: Limits, with_model: bool, steps: &[Step]) -> Result<World, Violation> {
     let mut world = World::new(level, limits, with_model);
     for step in steps {
         let done = world.step(step);
@@ -328,11 +328,11 @@ fn run(level: Level, limits: Limits, with_model: bool, steps: &[Step]) -> Result
 /// The entries of a history with their events, which the model has confirmed.
 pub(crate) fn confirmed(limits: Limits, steps: &[Step]) -> Vec<(Input, Vec<Event>)> {
     let world = run(Level::LATEST, limits, true, steps);
-    let world = world.unwrap_or_else(|Broken(promise, shown)| panic!("{promise}: {shown}"));
+    let world = world.unwrap_or_else(|Violation(promise, shown)| panic!("{promise}: {shown}"));
     world.told
 }
 
-pub(crate) fn failed(Broken(promise, shown): Broken) -> TestCaseError {
+pub(crate) fn failed(Violation(promise, shown): Violation) -> TestCaseError {
     TestCaseError::fail(format!("{promise}: {shown}"))
 }
 
@@ -367,13 +367,13 @@ proptest! {
 #[test]
 fn every_answer_is_met() {
     let mut runner = fixed_runner();
-    let mut met = Met::new();
+    let mut met = Coverage::new();
     for nth in 0..200 {
         let level = [Level::LATEST, Level::FIRST, Level::LATEST, Level::IN_TIME][nth % 4];
         let drawn = strategy::steps(200..300).new_tree(&mut runner);
         let steps = drawn.expect("a drawing").current();
         let one = run(level, tight(), true, &steps.0);
-        let one = one.unwrap_or_else(|Broken(promise, shown)| panic!("{promise}: {shown}"));
+        let one = one.unwrap_or_else(|Violation(promise, shown)| panic!("{promise}: {shown}"));
         for (word, count) in one.met {
             *met.entry(word).or_default() += count;
         }

@@ -10,7 +10,7 @@ mod contention;
 mod metadata;
 
 use core::fmt;
-pub(crate) use metadata::Writing;
+pub(crate) use metadata::WriteSpec;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use tenure_core::base::level::Level;
@@ -18,14 +18,14 @@ use tenure_core::base::level::Level;
 #[derive(Clone, Debug)]
 pub(crate) enum Step {
     Batch {
-        gap: Gap,
-        asks: Vec<Asked>,
+        gap: TimeGap,
+        asks: Vec<TimedRequest>,
     },
     Noop {
-        gap: Gap,
+        gap: TimeGap,
     },
     Lead {
-        gap: Gap,
+        gap: TimeGap,
     },
     /// A server continues from a snapshot.
     Restart,
@@ -34,14 +34,14 @@ pub(crate) enum Step {
 /// A request, and until when it may take effect, in nanoseconds after the stamp of its entry.
 /// `None` means without limit.
 #[derive(Clone, Debug)]
-pub(crate) struct Asked {
-    pub(crate) ask: Ask,
+pub(crate) struct TimedRequest {
+    pub(crate) ask: RequestSpec,
     pub(crate) until: Option<i64>,
 }
 
 /// How the agreed time moves.
 #[derive(Clone, Debug)]
-pub(crate) enum Gap {
+pub(crate) enum TimeGap {
     Millis(u64),
     /// To the nth of all future deadlines, or one nanosecond before or after it.
     End {
@@ -68,13 +68,13 @@ pub(crate) enum Sender {
     Named,
     Session {
         nth: u8,
-        number: Number,
+        number: RequestNumber,
     },
 }
 
 /// The number of a request in its session.
 #[derive(Clone, Debug)]
-pub(crate) enum Number {
+pub(crate) enum RequestNumber {
     /// The next number. The client has all answers except the last few.
     Next { unconfirmed: u8 },
     /// Too far above the last confirmed one.
@@ -84,7 +84,7 @@ pub(crate) enum Number {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) enum Ask {
+pub(crate) enum RequestSpec {
     Acquire(Claim),
     Release {
         sender: Sender,
@@ -171,7 +171,7 @@ pub(crate) enum Ask {
         key: u8,
         capacity: u8,
     },
-    Write(Writing),
+    Write(WriteSpec),
     /// An operator closes or opens the first zone.
     Access(u8),
     /// A storage checks a fence at a gate, or removes the gate.
@@ -184,7 +184,7 @@ pub(crate) enum Ask {
     /// Sends a request again under its name, sometimes with another content.
     Again {
         nth: u8,
-        how: Again,
+        how: RetryKind,
     },
     /// The same bytes are in the log twice.
     Forwarded {
@@ -206,7 +206,7 @@ pub(crate) struct Server {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) enum Again {
+pub(crate) enum RetryKind {
     Same,
     OtherWait,
     /// The same claim with other alternatives.
@@ -239,17 +239,17 @@ pub(crate) fn level() -> impl Strategy<Value = Level> {
 
 /// A history, which begins with a crowd.
 pub(crate) fn steps(count: core::ops::Range<usize>) -> impl Strategy<Value = Steps> {
-    let all = (contention::crowd(), vec(step(Mood::Usual), count));
+    let all = (contention::crowd(), vec(step(Contention::Usual), count));
     all.prop_map(|(crowd, rest)| Steps(crowd.into_iter().chain(rest).collect()))
 }
 
 #[derive(Clone, Copy)]
-enum Mood {
+enum Contention {
     Usual,
     Crowd,
 }
 
-impl Mood {
+impl Contention {
     /// How often steps are drawn that end grants and claims which others could meet.
     const fn ends(self, usual: u32) -> u32 {
         match self {
@@ -269,7 +269,7 @@ impl fmt::Debug for Steps {
     }
 }
 
-fn step(mood: Mood) -> impl Strategy<Value = Step> {
+fn step(mood: Contention) -> impl Strategy<Value = Step> {
     let asks = vec(asked(mood), 1..4);
     let batch = (gap(mood), asks).prop_map(|(gap, asks)| Step::Batch { gap, asks });
     prop_oneof![
@@ -280,24 +280,24 @@ fn step(mood: Mood) -> impl Strategy<Value = Step> {
     ]
 }
 
-fn gap(mood: Mood) -> impl Strategy<Value = Gap> {
+fn gap(mood: Contention) -> impl Strategy<Value = TimeGap> {
     prop_oneof![
-        240 => Just(Gap::Millis(0)),
-        mood.ends(120) => (1u64..700).prop_map(Gap::Millis),
-        mood.ends(60) => (0u8..3, -1i8..2).prop_map(|(nth, off)| Gap::End { nth, off }),
+        240 => Just(TimeGap::Millis(0)),
+        mood.ends(120) => (1u64..700).prop_map(TimeGap::Millis),
+        mood.ends(60) => (0u8..3, -1i8..2).prop_map(|(nth, off)| TimeGap::End { nth, off }),
         mood.ends(8) => (0u8..4, 1u8..4, -1i8..2)
-            .prop_map(|(nth, minutes, off)| Gap::Waited { nth, minutes, off }),
-        12 => (1u64..2000).prop_map(Gap::Back),
-        mood.ends(6) => (1000u64..8000).prop_map(Gap::Millis),
-        1 => (50_000u64..90_000).prop_map(Gap::Millis),
+            .prop_map(|(nth, minutes, off)| TimeGap::Waited { nth, minutes, off }),
+        12 => (1u64..2000).prop_map(TimeGap::Back),
+        mood.ends(6) => (1000u64..8000).prop_map(TimeGap::Millis),
+        1 => (50_000u64..90_000).prop_map(TimeGap::Millis),
     ]
 }
 
-fn sender(mood: Mood) -> impl Strategy<Value = Sender> {
+fn sender(mood: Contention) -> impl Strategy<Value = Sender> {
     let number = prop_oneof![
-        20 => (0u8..3).prop_map(|unconfirmed| Number::Next { unconfirmed }),
-        1 => Just(Number::Beyond),
-        1 => Just(Number::Confirmed),
+        20 => (0u8..3).prop_map(|unconfirmed| RequestNumber::Next { unconfirmed }),
+        1 => Just(RequestNumber::Beyond),
+        1 => Just(RequestNumber::Confirmed),
     ];
     let session = (0u8..8, number).prop_map(|(nth, number)| Sender::Session { nth, number });
     // There are few keys, and a key is free again only after some time.
@@ -308,17 +308,17 @@ fn sender(mood: Mood) -> impl Strategy<Value = Sender> {
     ]
 }
 
-fn asked(mood: Mood) -> impl Strategy<Value = Asked> {
+fn asked(mood: Contention) -> impl Strategy<Value = TimedRequest> {
     let until = prop_oneof![
         12 => Just(None),
         6 => Just(Some(1_000_000_000)),
         2 => (-1i64..2).prop_map(Some),
     ];
-    (ask(mood), until).prop_map(|(ask, until)| Asked { ask, until })
+    (ask(mood), until).prop_map(|(ask, until)| TimedRequest { ask, until })
 }
 
 /// The boxes keep what is drawn off the stack, where unoptimized builds have too little room for it.
-fn ask(mood: Mood) -> impl Strategy<Value = Ask> {
+fn ask(mood: Contention) -> impl Strategy<Value = RequestSpec> {
     prop_oneof![
         50 => to_have(mood).boxed(),
         mood.ends(20) => to_stay(mood).boxed(),
@@ -327,38 +327,38 @@ fn ask(mood: Mood) -> impl Strategy<Value = Ask> {
 }
 
 /// Requests of clients that want a lock and meet others.
-fn to_have(mood: Mood) -> impl Strategy<Value = Ask> {
+fn to_have(mood: Contention) -> impl Strategy<Value = RequestSpec> {
     prop_oneof![
-        20 => claim(mood).prop_map(Ask::Acquire),
+        20 => claim(mood).prop_map(RequestSpec::Acquire),
         8 => (sender(mood), 0u8..8, 0u8..8, 0u8..6)
-            .prop_map(|(sender, grant, key, ticket)| Ask::Transfer { sender, grant, key, ticket }),
+            .prop_map(|(sender, grant, key, ticket)| RequestSpec::Transfer { sender, grant, key, ticket }),
         10 => (sender(mood), 0u8..8, vec((0u8..5, 0u8..SHARES), 1..4), 0u8..8)
-            .prop_map(|(sender, grant, parts, wait)| Ask::Convert { sender, grant, parts, wait }),
-        6 => (0u8..6, server()).prop_map(|(ticket, by)| Ask::Confirm { ticket, by }),
-        7 => (0u8..8, again()).prop_map(|(nth, how)| Ask::Again { nth, how }),
-        2 => (0u8..6).prop_map(|nth| Ask::Forwarded { nth }),
+            .prop_map(|(sender, grant, parts, wait)| RequestSpec::Convert { sender, grant, parts, wait }),
+        6 => (0u8..6, server()).prop_map(|(ticket, by)| RequestSpec::Confirm { ticket, by }),
+        7 => (0u8..8, again()).prop_map(|(nth, how)| RequestSpec::Again { nth, how }),
+        2 => (0u8..6).prop_map(|nth| RequestSpec::Forwarded { nth }),
     ]
 }
 
-fn to_stay(mood: Mood) -> impl Strategy<Value = Ask> {
+fn to_stay(mood: Contention) -> impl Strategy<Value = RequestSpec> {
     prop_oneof![
         4 => (sender(mood), 0u8..8, proptest::option::of(0u8..4), 0u8..8)
-            .prop_map(|(sender, grant, ttl, knows)| Ask::Renew { sender, grant, ttl, knows }),
+            .prop_map(|(sender, grant, ttl, knows)| RequestSpec::Renew { sender, grant, ttl, knows }),
         3 => open(mood),
-        8 => (0u8..8, server()).prop_map(|(session, by)| Ask::KeepAlive { session, by }),
-        4 => (0u8..8, server()).prop_map(|(session, by)| Ask::Detach { session, by }),
-        6 => metadata::writing(mood).prop_map(Ask::Write),
+        8 => (0u8..8, server()).prop_map(|(session, by)| RequestSpec::KeepAlive { session, by }),
+        4 => (0u8..8, server()).prop_map(|(session, by)| RequestSpec::Detach { session, by }),
+        6 => metadata::writing(mood).prop_map(RequestSpec::Write),
         4 => (sender(mood), 0u8..8, 0u8..8, 0u8..12)
-            .prop_map(|(sender, grant, key, fence)| Ask::Pass { sender, grant, key, fence }),
-        mood.ends(2) => (0u8..10).prop_map(Ask::Access),
-        1 => (sender(mood), 0u8..WRONGS).prop_map(|(sender, what)| Ask::Wrong { sender, what }),
+            .prop_map(|(sender, grant, key, fence)| RequestSpec::Pass { sender, grant, key, fence }),
+        mood.ends(2) => (0u8..10).prop_map(RequestSpec::Access),
+        1 => (sender(mood), 0u8..WRONGS).prop_map(|(sender, what)| RequestSpec::Wrong { sender, what }),
     ]
 }
 
-fn open(mood: Mood) -> impl Strategy<Value = Ask> {
+fn open(mood: Contention) -> impl Strategy<Value = RequestSpec> {
     let kind = (any::<bool>(), proptest::option::of(0u8..3));
     (sender(mood), 0u8..ZONES, 0u8..5, 0u8..4, kind).prop_map(
-        |(sender, zone, ttl, name, (threads, grace))| Ask::Open {
+        |(sender, zone, ttl, name, (threads, grace))| RequestSpec::Open {
             sender,
             zone,
             ttl,
@@ -377,20 +377,20 @@ fn server() -> impl Strategy<Value = Server> {
 }
 
 /// Requests that make room for others.
-fn to_end(mood: Mood) -> impl Strategy<Value = Ask> {
+fn to_end(mood: Contention) -> impl Strategy<Value = RequestSpec> {
     prop_oneof![
         8 => (sender(mood), 0u8..8, 0u8..8, any::<bool>())
-            .prop_map(|(sender, grant, key, all)| Ask::Release { sender, grant, key, all }),
+            .prop_map(|(sender, grant, key, all)| RequestSpec::Release { sender, grant, key, all }),
         9 => (sender(mood), 0u8..8, 0u8..8, proptest::option::of(0u8..6))
-            .prop_map(|(sender, grant, key, after)| Ask::Force { sender, grant, key, after }),
-        3 => (sender(mood), 0u8..6).prop_map(|(sender, ticket)| Ask::Cancel { sender, ticket }),
+            .prop_map(|(sender, grant, key, after)| RequestSpec::Force { sender, grant, key, after }),
+        3 => (sender(mood), 0u8..6).prop_map(|(sender, ticket)| RequestSpec::Cancel { sender, ticket }),
         8 => (0u8..6, server(), 0u8..8, any::<bool>())
-            .prop_map(|(ticket, by, last, returns)| Ask::Left { ticket, by, last, returns }),
-        4 => (0u8..4).prop_map(|answer| Ask::Unheard { answer }),
-        1 => (sender(mood), 0u8..8).prop_map(|(sender, session)| Ask::Close { sender, session }),
-        1 => (sender(mood), 0u8..8).prop_map(|(sender, session)| Ask::Kill { sender, session }),
+            .prop_map(|(ticket, by, last, returns)| RequestSpec::Left { ticket, by, last, returns }),
+        4 => (0u8..4).prop_map(|answer| RequestSpec::Unheard { answer }),
+        1 => (sender(mood), 0u8..8).prop_map(|(sender, session)| RequestSpec::Close { sender, session }),
+        1 => (sender(mood), 0u8..8).prop_map(|(sender, session)| RequestSpec::Kill { sender, session }),
         2 => (sender(mood), 0u8..ZONES, 0u8..8, 1u8..5)
-            .prop_map(|(sender, zone, key, capacity)| Ask::Resize { sender, zone, key, capacity }),
+            .prop_map(|(sender, zone, key, capacity)| RequestSpec::Resize { sender, zone, key, capacity }),
     ]
 }
 
@@ -404,21 +404,21 @@ pub(crate) const WRONGS: u8 = 23;
 /// Commands of servers are less late than this.
 pub(crate) const LATE: u8 = 8;
 
-fn again() -> impl Strategy<Value = Again> {
+fn again() -> impl Strategy<Value = RetryKind> {
     prop_oneof![
-        4 => Just(Again::Same),
-        1 => Just(Again::OtherWait),
-        1 => Just(Again::OtherLocks),
-        1 => Just(Again::OtherRequest),
+        4 => Just(RetryKind::Same),
+        1 => Just(RetryKind::OtherWait),
+        1 => Just(RetryKind::OtherLocks),
+        1 => Just(RetryKind::OtherRequest),
     ]
 }
 
-fn claim(mood: Mood) -> impl Strategy<Value = Claim> {
+fn claim(mood: Contention) -> impl Strategy<Value = Claim> {
     let parts = vec((0u8..4, 0u8..SHARES), 1..4);
     // In a crowd all clients wait, and keep their locks as long as their sessions last.
     let (life, wait) = match mood {
-        Mood::Usual => (0u8..6, 0u8..8),
-        Mood::Crowd => (3..6, 5..8),
+        Contention::Usual => (0u8..6, 0u8..8),
+        Contention::Crowd => (3..6, 5..8),
     };
     // Few claims are static with an end.
     let life = prop_oneof![16 => life, 1 => 6u8..9];

@@ -21,17 +21,17 @@ mod strategy;
 
 use crate::event_names;
 use crate::input::{Input, Kind};
-use crate::invariants::{Broken, Checked, hold};
-use crate::run::{Met, after_entries, cluster, failed, restored, same};
+use crate::invariants::{Checked, Violation, hold};
+use crate::run::{Coverage, after_entries, cluster, failed, restored, same};
 use crate::seeds::{config, fixed_runner};
-use clients::Book;
+use clients::Clients;
 use ledger::Ledger;
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
-use strategy::{Ask, Step};
+use strategy::{RequestSpec, Step};
 use tenure_core::base::ids::{Seed, ZoneId};
 use tenure_core::base::level::Level;
-use tenure_core::config::Reach;
+use tenure_core::config::PermittedLocks;
 use tenure_core::entry::Entry;
 use tenure_core::machine::{Limits, Machine};
 use tenure_core::protocol::answer::Event;
@@ -89,7 +89,7 @@ struct World {
     twin: Machine,
     /// The entries since the twin began a snapshot, if it writes one.
     since_snapshot: Option<Vec<Entry>>,
-    book: Book,
+    book: Clients,
     ledger: Ledger,
     /// The entries with their events. The latest are shown with a broken promise.
     told: Vec<(Input, Vec<Event>)>,
@@ -103,7 +103,7 @@ impl World {
             machine: new(7),
             twin: new(8),
             since_snapshot: None,
-            book: Book::new(pace),
+            book: Clients::new(pace),
             ledger: Ledger::new(pace),
             told: Vec::new(),
         };
@@ -132,7 +132,7 @@ impl World {
         singles.try_for_each(|ask| self.apply(Kind::Batch, until, ask))
     }
 
-    fn apply(&mut self, kind: Kind, stamp: u64, asks: &[Ask]) -> Checked {
+    fn apply(&mut self, kind: Kind, stamp: u64, asks: &[RequestSpec]) -> Checked {
         let commands = self.book.commands(asks, &self.machine);
         let input = Input {
             kind,
@@ -193,14 +193,20 @@ fn items_of(machine: &Machine) -> Vec<ItemView> {
             state: None,
             paging: Paging::default(),
         };
-        query::items(machine, (ZONE, &query), &Reach::ALL, machine.stamp()).rows
+        query::items(
+            machine,
+            (ZONE, &query),
+            &PermittedLocks::ALL,
+            machine.stamp(),
+        )
+        .rows
     };
     let mut items: Vec<ItemView> = QUEUES.into_iter().flat_map(of_queue).collect();
     items.sort_by_key(|item| item.id);
     items
 }
 
-fn run(pace: Pace, steps: &[Step]) -> Result<Met, Broken> {
+fn run(pace: Pace, steps: &[Step]) -> Result<Coverage, Violation> {
     let mut world = World::new(pace);
     for step in steps {
         let done = world.step(step);
@@ -278,11 +284,11 @@ const CASES: &[&str] = &[
 #[test]
 fn every_case_of_limits_and_queues_is_met() {
     let mut runner = fixed_runner();
-    let mut met = Met::new();
+    let mut met = Coverage::new();
     for pace in [Pace::Calm, Pace::Hurried].into_iter().cycle().take(40) {
         let drawn = strategy::steps(200..250).new_tree(&mut runner);
         let one = run(pace, &drawn.expect("a drawing").current());
-        let one = one.unwrap_or_else(|Broken(promise, shown)| panic!("{promise}: {shown}"));
+        let one = one.unwrap_or_else(|Violation(promise, shown)| panic!("{promise}: {shown}"));
         for (word, count) in one {
             *met.entry(word).or_default() += count;
         }

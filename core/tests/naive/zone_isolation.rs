@@ -10,10 +10,10 @@ use tenure_core::base::level::Level;
 use tenure_core::machine::{Limits, Machine};
 use tenure_core::protocol::answer::Event;
 use tenure_core::protocol::command::{
-    Acquire, Client, Command, CommandId, Life, Mode, Operation, Validity,
+    Acquire, Command, CommandId, Lifetime, Mode, Operation, RetryIdentity, Validity,
 };
 use tenure_core::protocol::key::Key;
-use tenure_core::protocol::lock_set::{Part, Parts};
+use tenure_core::protocol::lock_set::{LockSet, Part};
 
 /// The zone of the backlog, and the server of its commands. Histories use neither.
 const ZONE: ZoneId = ZoneId::new(77);
@@ -25,18 +25,18 @@ fn lease(seq: u64) -> Command {
         key: Key::from_path(&format!("{seq}/{nth}")).expect("a path"),
         mode: Mode::Exclusive,
     };
-    let parts = Parts::new((0..8).map(part).collect()).expect("different locks");
+    let parts = LockSet::new((0..8).map(part).collect()).expect("different locks");
     Command {
         zone: ZONE,
         principal: bytes::Bytes::new(),
-        client: Client::None,
+        client: RetryIdentity::None,
         command_id: CommandId {
             node: SERVER,
             boot: Boot::new(1),
             seq,
         },
         validity: Validity::ALWAYS,
-        operation: Operation::Acquire(Acquire::of(parts, Life::Lease { ttl_ms: 500 })),
+        operation: Operation::Acquire(Acquire::of(parts, Lifetime::Lease { ttl_ms: 500 })),
     }
 }
 

@@ -1,9 +1,9 @@
 //! A segment with random numbers and right checksums, as a bug of the writer could leave it, but
 //! not a disk. It is built from the format in the comments of `core/src/wal`, without the writer.
 
-use super::image::{Image, identity};
-use super::model::Said;
-use crate::choices::Draw;
+use super::image::{DiskImage, identity};
+use super::model::LogContent;
+use crate::choices::Choices;
 use bytes::BufMut;
 use crc32fast::Hasher;
 use tenure_core::base::hash::hash64;
@@ -16,10 +16,10 @@ const SEAL: u8 = 4;
 const PAD: u8 = 5;
 
 /// Groups of records in which any number may be wrong.
-pub(super) fn strange_segment(draw: &mut Draw<'_>) {
-    let mut image = Image::fresh();
+pub(super) fn strange_segment(draw: &mut Choices<'_>) {
+    let mut image = DiskImage::fresh();
     let segment = image.segment(SegmentNo::new(1));
-    let mut forge = Forge::new(draw, segment.len());
+    let mut forge = SegmentForger::new(draw, segment.len());
     while !forge.draw.is_empty() && forge.bytes.len() + 6 * SECTOR_BYTES < segment.len() {
         forge.group();
     }
@@ -27,9 +27,9 @@ pub(super) fn strange_segment(draw: &mut Draw<'_>) {
     segment[..len].copy_from_slice(&forge.bytes);
     if let Ok(tail) = image.recover() {
         image.settle(&tail);
-        let said = Said::of(tail.done().0);
+        let said = LogContent::of(tail.done().0);
         let again = image.recover().expect("what was settled is whole");
-        assert_eq!(Said::of(again.done().0), said, "and says the same");
+        assert_eq!(LogContent::of(again.done().0), said, "and says the same");
     }
 }
 
@@ -49,8 +49,8 @@ fn crc_from(before: u32, parts: &[&[u8]]) -> u32 {
     hasher.finalize()
 }
 
-struct Forge<'d, 'a> {
-    draw: &'d mut Draw<'a>,
+struct SegmentForger<'d, 'a> {
+    draw: &'d mut Choices<'a>,
     bytes: Vec<u8>,
     chain: u32,
     groups: u64,
@@ -61,8 +61,8 @@ struct Forge<'d, 'a> {
     before: (u64, Vec<u8>, u64, u32),
 }
 
-impl<'d, 'a> Forge<'d, 'a> {
-    fn new(draw: &'d mut Draw<'a>, len: usize) -> Self {
+impl<'d, 'a> SegmentForger<'d, 'a> {
+    fn new(draw: &'d mut Choices<'a>, len: usize) -> Self {
         let mut forge = Self {
             draw,
             bytes: Vec::new(),

@@ -6,14 +6,14 @@ use std::collections::BTreeMap;
 use tenure_core::base::ids::{
     Ballot, ClusterId, Epoch, Incarnation, NodeId, Round, SegmentNo, Slot,
 };
-use tenure_core::wal::damage::Damage;
-use tenure_core::wal::recovery::{Floor, Recovery, Tail};
-use tenure_core::wal::superblock::{self, Durable, Superblock};
+use tenure_core::wal::damage::LogDamage;
+use tenure_core::wal::recovery::{LogTail, Recovery, SnapshotFloor};
+use tenure_core::wal::superblock::{self, DurableSuperblock, Superblock};
 use tenure_core::wal::writer::WriteGroup;
-use tenure_core::wal::{LogIdentity, Sizes};
+use tenure_core::wal::{LogIdentity, SegmentSizes};
 
 /// Small sizes, so that a log has several segments.
-const SIZES: Sizes = Sizes::new(16 << 10, 20 << 10);
+const SIZES: SegmentSizes = SegmentSizes::new(16 << 10, 20 << 10);
 
 pub(super) fn identity() -> LogIdentity {
     LogIdentity {
@@ -32,15 +32,15 @@ pub(super) fn ballot(round: u64) -> Ballot {
 }
 
 /// A superblock that promised ballot 99.
-pub(super) fn superblock() -> Durable {
+pub(super) fn superblock() -> DurableSuperblock {
     let made = superblock::format(identity(), Bytes::new()).done();
     made.promise(ballot(99), None).done()
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Image(BTreeMap<SegmentNo, Vec<u8>>);
+pub(super) struct DiskImage(BTreeMap<SegmentNo, Vec<u8>>);
 
-impl Image {
+impl DiskImage {
     /// A log with one segment of zeros.
     pub(super) fn fresh() -> Self {
         let mut image = Self(BTreeMap::new());
@@ -76,7 +76,7 @@ impl Image {
         place.copy_from_slice(&group.bytes);
     }
 
-    pub(super) fn recover(&self) -> Result<Tail, Damage> {
+    pub(super) fn recover(&self) -> Result<LogTail, LogDamage> {
         let bytes = self.0.values().map(Vec::len).sum();
         let superblock = superblock();
         let none = Slot::new(0);
@@ -88,13 +88,13 @@ impl Image {
         &self,
         superblock: &Superblock,
         whole: Slot,
-    ) -> Result<Tail, Damage> {
+    ) -> Result<LogTail, LogDamage> {
         let bytes = self.0.values().map(Vec::len).sum();
         memory_limit::within(bytes, 4, || self.read(superblock, whole))
     }
 
-    fn read(&self, superblock: &Superblock, whole: Slot) -> Result<Tail, Damage> {
-        let floor = Floor::of(superblock, whole, whole).expect("the snapshot is there");
+    fn read(&self, superblock: &Superblock, whole: Slot) -> Result<LogTail, LogDamage> {
+        let floor = SnapshotFloor::of(superblock, whole, whole).expect("the snapshot is there");
         let mut recovery = Recovery::new(superblock, SIZES, floor);
         for (number, bytes) in &self.0 {
             if *number != recovery.next_segment() {
@@ -106,7 +106,7 @@ impl Image {
     }
 
     /// Repairs the end of the log as a server does after a recovery.
-    pub(super) fn settle(&mut self, tail: &Tail) {
+    pub(super) fn settle(&mut self, tail: &LogTail) {
         if let Some(zero) = tail.zero {
             let from = usize::try_from(zero.offset).expect("a segment fits memory");
             let len = usize::try_from(zero.len).expect("a segment fits memory");

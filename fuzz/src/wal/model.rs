@@ -1,15 +1,15 @@
 //! A log that is written by random choices, and a naive model of its content.
 
-use super::image::{Image, ballot, superblock};
-use crate::choices::Draw;
+use super::image::{DiskImage, ballot, superblock};
+use crate::choices::Choices;
 use bytes::Bytes;
 use std::collections::BTreeSet;
 use tenure_core::base::ids::{Ballot, RecordNo, SegmentNo, Slot};
 use tenure_core::base::time::ClusterTime;
 use tenure_core::entry::{Entry, EntryKind};
-use tenure_core::replica::record::{Record, Recovered, RecoveredEntry};
+use tenure_core::replica::record::{Record, RecoveredEntry, RecoveredState};
 use tenure_core::wal::superblock::Superblock;
-use tenure_core::wal::writer::{WriteGroup, Writer};
+use tenure_core::wal::writer::{LogWriter, WriteGroup};
 
 const STEPS_MAX: usize = 64;
 /// How far the records can be above the decided slots.
@@ -17,12 +17,12 @@ const SLOTS_AHEAD: usize = 8;
 
 /// The content of a recovered log.
 #[derive(Debug, PartialEq)]
-pub(super) struct Said {
+pub(super) struct LogContent {
     decided: Slot,
     accepted: Vec<RecoveredEntry>,
 }
 
-impl Said {
+impl LogContent {
     pub(super) const fn decided(&self) -> Slot {
         self.decided
     }
@@ -34,7 +34,7 @@ impl Said {
         self
     }
 
-    pub(super) fn of(recovered: Recovered) -> Self {
+    pub(super) fn of(recovered: RecoveredState) -> Self {
         Self {
             decided: recovered.decided,
             accepted: recovered.accepted,
@@ -43,13 +43,13 @@ impl Said {
 }
 
 #[derive(Debug)]
-pub(super) struct Log {
-    pub(super) image: Image,
+pub(super) struct ModelLog {
+    pub(super) image: DiskImage,
     pub(super) groups: Vec<WriteGroup>,
     /// The records of each group.
     records: Vec<Vec<Record>>,
     gathered: Vec<Record>,
-    writer: Writer,
+    writer: LogWriter,
     number: RecordNo,
 }
 
@@ -68,9 +68,9 @@ fn value(slot: u64, round: u64) -> Entry {
     Entry::new(EntryKind::Batch, stamp, &[Bytes::from(vec![fill; len])])
 }
 
-impl Log {
+impl ModelLog {
     fn new() -> Self {
-        let image = Image::fresh();
+        let image = DiskImage::fresh();
         let (_, writer) = image.recover().expect("nothing is a log").done();
         Self {
             image,
@@ -83,7 +83,7 @@ impl Log {
     }
 
     /// A log with records, groups, trailing seals and restarts.
-    pub(super) fn written(draw: &mut Draw<'_>) -> Self {
+    pub(super) fn written(draw: &mut Choices<'_>) -> Self {
         let mut log = Self::new();
         let (mut decided, mut held) = (0, BTreeSet::new());
         for _ in 0..draw.below(STEPS_MAX) {
@@ -165,12 +165,12 @@ impl Log {
         self.sync();
         let tail = self.image.recover().expect("what was synced is whole");
         let (recovered, writer) = tail.done();
-        assert_eq!(Said::of(recovered), self.says(self.groups.len()));
+        assert_eq!(LogContent::of(recovered), self.says(self.groups.len()));
         self.go_on(self.groups.len(), writer);
     }
 
     /// Drops all but the first `groups` groups, and continues with `writer`.
-    pub(super) fn go_on(&mut self, groups: usize, writer: Writer) {
+    pub(super) fn go_on(&mut self, groups: usize, writer: LogWriter) {
         self.groups.truncate(groups);
         self.records.truncate(groups);
         self.writer = writer;
@@ -178,7 +178,7 @@ impl Log {
     }
 
     /// Adds a record above all others, and a trailing seal.
-    pub(super) fn add_one_more(&mut self, said: &Said) {
+    pub(super) fn add_one_more(&mut self, said: &LogContent) {
         let slot = said.accepted.last().map_or(said.decided, |last| last.slot);
         self.append(accepted(98, slot.get() + 1));
         self.sync();
@@ -190,7 +190,7 @@ impl Log {
     }
 
     /// The content of the first groups, computed in a simple and slow way.
-    pub(super) fn says(&self, groups: usize) -> Said {
+    pub(super) fn says(&self, groups: usize) -> LogContent {
         let hints = self.until(groups).filter_map(|record| match record {
             Record::DecidedHint { upto } => Some(*upto),
             Record::Accepted { .. } | Record::Decided { .. } => None,
@@ -206,7 +206,7 @@ impl Log {
                 entry,
             }
         });
-        Said {
+        LogContent {
             decided,
             accepted: accepted.collect(),
         }
@@ -229,7 +229,7 @@ impl Log {
     }
 
     /// Checks that every decided slot can be loaded through the index.
-    pub(super) fn check_loads(&self, said: &Said) {
+    pub(super) fn check_loads(&self, said: &LogContent) {
         let mut next = Slot::new(1);
         while next <= said.decided {
             let mut plan = self.writer.index().plan(next, said.decided);

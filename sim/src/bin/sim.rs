@@ -4,10 +4,10 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 use tenure_core::base::hash::hash64_after;
 use tenure_sim::mutants;
-use tenure_sim::run::replay::Case;
+use tenure_sim::run::replay::RunCase;
 use tenure_sim::run::report::{Failure, Totals, commit, cpu_time, keep_panics};
 use tenure_sim::run::shrink::shrink;
-use tenure_sim::run::trace::Print;
+use tenure_sim::run::trace::Verbosity;
 use tenure_sim::scenario::Scenario;
 use tenure_sim::search::{self, Bounds, InjectedBug};
 
@@ -29,7 +29,7 @@ struct Options {
     cpu: Option<Duration>,
     from: Option<u64>,
     scenario: Option<Scenario>,
-    print: Print,
+    print: Verbosity,
     json: bool,
     keep_going: bool,
     all_marks: bool,
@@ -74,8 +74,8 @@ fn parse(mut arguments: impl Iterator<Item = String>) -> Result<Options, String>
             "--cpu" => options.cpu = Some(seconds(&value()?)?),
             "--seeds" => options.count = Some(number(&value()?)?),
             "--from" => options.from = Some(number(&value()?)?),
-            "--trace" => options.print = Print::All,
-            "--transcript" => options.print = Print::Words,
+            "--trace" => options.print = Verbosity::All,
+            "--transcript" => options.print = Verbosity::Words,
             "--json" => options.json = true,
             "--all-marks" => options.all_marks = true,
             "--shrink" => options.shrink = true,
@@ -175,16 +175,16 @@ fn run(options: &Options) -> Result<ExitCode, String> {
     Ok(finish(options, &totals))
 }
 
-fn read_case(path: &str) -> Result<Case, String> {
+fn read_case(path: &str) -> Result<RunCase, String> {
     let text = std::fs::read_to_string(path).map_err(|error| format!("{path}: {error}"))?;
-    Case::from_toml(&text).map_err(|problem| format!("{path}: {problem}"))
+    RunCase::from_toml(&text).map_err(|problem| format!("{path}: {problem}"))
 }
 
 /// Prints the smallest run that violates the same property, as a file for `--replay`.
 fn shrink_one(options: &Options) -> Result<ExitCode, String> {
     let case = match (&options.replay, options.seeds.first()) {
         (Some(path), _) => read_case(path)?,
-        (None, Some(seed)) => Case::draw(options.scenario.unwrap_or(Scenario::Swarm), *seed),
+        (None, Some(seed)) => RunCase::draw(options.scenario.unwrap_or(Scenario::Swarm), *seed),
         (None, None) => return Err("--shrink wants a seed or a file".to_owned()),
     };
     let time = options.time.unwrap_or(Duration::from_secs(120));
@@ -218,7 +218,7 @@ fn hunt(options: &Options, totals: &mut Totals, commit: &str, began: Instant) {
         let has_extra = options.scenario.is_none() && (index + 1).is_multiple_of(EXTRA_EVERY);
         let extra = EXTRA.into_iter().filter(|_| has_extra);
         for scenario in std::iter::once(scenario).chain(extra) {
-            if let Some(failure) = totals.run(scenario, seed, Print::No) {
+            if let Some(failure) = totals.run(scenario, seed, Verbosity::No) {
                 tell(failure, commit);
                 if !options.keep_going {
                     return;
@@ -245,7 +245,7 @@ fn finish(options: &Options, totals: &Totals) -> ExitCode {
     let cpu = cpu_time();
     if options.json {
         println!("{}", totals.json(cpu));
-    } else if options.print == Print::No {
+    } else if options.print == Verbosity::No {
         println!(
             "{} seeds, {} requests answered, {} elections, {:.1} simulated s, {:.1} CPU s, trace {:016x}",
             totals.seeds,

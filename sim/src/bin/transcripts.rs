@@ -2,7 +2,7 @@
 //! `tests/transcripts`. `cargo transcripts --accept` writes the pages.
 
 use std::process::ExitCode;
-use tenure_sim::scripted::scripts::{BUGS, PAGES, Verdict, accept, compare};
+use tenure_sim::scripted::scripts::{BUGS, PAGES, TranscriptStatus, accept, compare};
 
 fn main() -> ExitCode {
     let mut arguments = std::env::args().skip(1);
@@ -18,9 +18,9 @@ fn main() -> ExitCode {
     for page in PAGES.iter().chain(BUGS) {
         let verdict = if writes { accept(page) } else { compare(page) };
         match verdict {
-            Ok(Verdict::Same) => {}
-            Ok(Verdict::Written) => println!("{}: written", page.name),
-            Ok(Verdict::Differs(how)) => {
+            Ok(TranscriptStatus::Same) => {}
+            Ok(TranscriptStatus::Written) => println!("{}: written", page.name),
+            Ok(TranscriptStatus::Differs(how)) => {
                 failed = true;
                 println!("{}: {how}", page.name);
             }

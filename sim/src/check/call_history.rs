@@ -9,7 +9,7 @@ use tenure_core::protocol::key::Key;
 
 /// A request together with its answer.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Told {
+pub enum CallOutcome {
     /// A grant. If it is `kept`, only a release ends it; others may end by time.
     Granted {
         /// The fence of the grant.
@@ -52,21 +52,23 @@ pub struct Call {
     /// When the answer came; none if the client gave up or died.
     pub returned: Option<Nanos>,
     /// The request and its answer.
-    pub told: Told,
+    pub told: CallOutcome,
 }
 
 /// All calls of a run.
 #[derive(Debug, Default)]
-pub struct Calls {
+pub struct CallHistory {
     done: Vec<Call>,
     /// Releases and conversions to weaker modes that are not answered yet.
     open: BTreeMap<(usize, Fence, Key), Call>,
 }
 
-impl Calls {
+impl CallHistory {
     /// A call was answered.
     pub fn on_answer(&mut self, call: Call) {
-        if let Told::Released { fence, .. } | Told::Converted { fence, .. } = call.told {
+        if let CallOutcome::Released { fence, .. } | CallOutcome::Converted { fence, .. } =
+            call.told
+        {
             self.open.remove(&(call.client, fence, call.key.clone()));
         }
         self.done.push(call);
@@ -79,7 +81,7 @@ impl Calls {
             key: key.clone(),
             called,
             returned: None,
-            told: Told::Released {
+            told: CallOutcome::Released {
                 fence,
                 already: true,
             },
@@ -102,7 +104,7 @@ impl Calls {
             key: key.clone(),
             called,
             returned: None,
-            told: Told::Converted { fence, mode },
+            told: CallOutcome::Converted { fence, mode },
         };
         self.open.insert((client, fence, key.clone()), call);
     }

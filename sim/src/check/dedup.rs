@@ -7,33 +7,33 @@ use tenure_core::base::ids::{RequestId, SessionId, ZoneId};
 use tenure_core::base::limits::DEDUPE_MS;
 use tenure_core::base::time::ClusterTime;
 use tenure_core::protocol::answer::Answer;
-use tenure_core::protocol::command::{Client, Command, CommandId};
+use tenure_core::protocol::command::{Command, CommandId, RetryIdentity};
 
 /// What makes two commands the same request.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-enum Identity {
+enum RequestIdentity {
     CommandId(CommandId),
     Key(ZoneId, RequestId),
     Session(SessionId, u64),
 }
 
-fn identity(command: &Command) -> Identity {
+fn identity(command: &Command) -> RequestIdentity {
     match command.client {
-        Client::None => Identity::CommandId(command.command_id),
-        Client::Key(id) => Identity::Key(command.zone, id),
-        Client::Session { id, seq, .. } => Identity::Session(id, seq.get()),
+        RetryIdentity::None => RequestIdentity::CommandId(command.command_id),
+        RetryIdentity::Key(id) => RequestIdentity::Key(command.zone, id),
+        RetryIdentity::Session { id, seq, .. } => RequestIdentity::Session(id, seq.get()),
     }
 }
 
 /// The effects of requests.
 #[derive(Debug, Default)]
-pub struct Once {
-    effects: BTreeMap<Identity, (Effect, ClusterTime)>,
-    ends: BTreeMap<Identity, Answer>,
+pub struct DedupChecker {
+    effects: BTreeMap<RequestIdentity, (Effect, ClusterTime)>,
+    ends: BTreeMap<RequestIdentity, Answer>,
     /// Requests that were refused.
-    refused: BTreeSet<Identity>,
+    refused: BTreeSet<RequestIdentity>,
     /// The names of dry runs.
-    questions: BTreeSet<Identity>,
+    questions: BTreeSet<RequestIdentity>,
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -52,7 +52,7 @@ fn effect(answer: &Answer) -> Option<Effect> {
     }
 }
 
-impl Once {
+impl DedupChecker {
     /// Whether this is a remembered answer to a retry, which changes nothing.
     pub fn is_retold(
         &mut self,
@@ -98,7 +98,7 @@ impl Once {
 
     /// A client asks for a dry run. Without a name it can't be told from a real command.
     pub fn on_dry_run(&mut self, command: &Command) {
-        if command.client != Client::None {
+        if command.client != RetryIdentity::None {
             self.questions.insert(identity(command));
         }
     }
@@ -119,8 +119,8 @@ impl Once {
         if let Some((before, when)) = self.effects.get(&identity) {
             let window = Duration::from_millis(DEDUPE_MS);
             let remembered = match identity {
-                Identity::Key(..) => stamp < when.plus(window),
-                Identity::CommandId(_) | Identity::Session(..) => true,
+                RequestIdentity::Key(..) => stamp < when.plus(window),
+                RequestIdentity::CommandId(_) | RequestIdentity::Session(..) => true,
             };
             let again = remembered && *before != effect;
             errors.check(!again, "a request has its effect once", || {

@@ -14,14 +14,14 @@ pub const NEWEST: usize = 2;
 
 /// The snapshots and the log that one server keeps.
 #[derive(Debug, Default)]
-pub struct Usage {
+pub struct DiskUsageChecker {
     /// The last snapshots that became durable in this start.
     made: VecDeque<Slot>,
     /// The log up to here was discarded.
     truncated: Slot,
 }
 
-impl Usage {
+impl DiskUsageChecker {
     /// The server starts again.
     pub fn on_start(&mut self) {
         self.made.clear();
@@ -73,7 +73,7 @@ mod tests {
 
     #[test]
     fn a_log_that_is_never_let_go_is_found() {
-        let (mut usage, mut errors) = (Usage::default(), Violations::default());
+        let (mut usage, mut errors) = (DiskUsageChecker::default(), Violations::default());
         for slot in 1..=20 {
             usage.on_snapshot((0, 3), Slot::new(slot), NEWEST, &mut errors);
         }
@@ -82,7 +82,7 @@ mod tests {
 
     #[test]
     fn a_log_behind_what_a_peer_fetches_is_in_order() {
-        let (mut usage, mut errors) = (Usage::default(), Violations::default());
+        let (mut usage, mut errors) = (DiskUsageChecker::default(), Violations::default());
         for slot in 1..=60_u64 {
             usage.on_truncate(Slot::new(slot.saturating_sub(9)));
             usage.on_snapshot((0, 3), Slot::new(slot), NEWEST + 1, &mut errors);

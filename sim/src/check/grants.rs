@@ -17,9 +17,9 @@ use tenure_core::base::ids::{Fence, SessionId, Slot};
 use tenure_core::base::limits::GRACE_MS_MIN;
 use tenure_core::base::time::ClusterTime;
 use tenure_core::protocol::answer::{Answer, Grant};
-use tenure_core::protocol::command::{Acquire, Client, Command, Life, Mode, Operation};
+use tenure_core::protocol::command::{Acquire, Command, Lifetime, Mode, Operation, RetryIdentity};
 use tenure_core::protocol::key::Key;
-use tenure_core::protocol::lock_set::{Part, Parts};
+use tenure_core::protocol::lock_set::{LockSet, Part};
 
 /// How many grants of a lock before and after a new one are compared with it.
 const NEIGHBOURS: usize = 16;
@@ -34,10 +34,10 @@ struct Claim {
 
 /// A grant that a client was told of.
 #[derive(Debug)]
-struct Told {
+struct DeliveredGrant {
     slot: Slot,
-    parts: Parts,
-    life: Life,
+    parts: LockSet,
+    life: Lifetime,
     session: Option<SessionId>,
     /// What was left of the grant's life then; none if it has no end of its own.
     left_ms: Option<u64>,
@@ -57,14 +57,14 @@ type EndBounds = BTreeMap<Slot, EndBound>;
 
 /// What clients claimed and were told, to check grants against each other.
 #[derive(Debug, Default)]
-pub struct Grants {
+pub struct GrantChecker {
     /// Agreed time at each entry.
     stamps: Vec<ClusterTime>,
     claims: BTreeMap<Bytes, Vec<Claim>>,
     holders: BTreeMap<Fence, Bytes>,
     /// Holders that asked to convert a grant.
     converted: BTreeSet<Bytes>,
-    told: BTreeMap<Fence, Told>,
+    told: BTreeMap<Fence, DeliveredGrant>,
     /// The grants of each lock.
     of_key: BTreeMap<Key, BTreeSet<Fence>>,
     /// The first command that may have ended a grant or a session.
@@ -74,7 +74,7 @@ pub struct Grants {
     sessions: BTreeMap<SessionId, EndBounds>,
 }
 
-impl Grants {
+impl GrantChecker {
     /// An entry with these commands was chosen.
     pub fn on_entry<'a>(
         &mut self,
@@ -94,8 +94,8 @@ impl Grants {
         match &command.operation {
             Operation::Acquire(acquire) => {
                 let session = match command.client {
-                    Client::Session { id, .. } => Some(id),
-                    Client::None | Client::Key(_) => None,
+                    RetryIdentity::Session { id, .. } => Some(id),
+                    RetryIdentity::None | RetryIdentity::Key(_) => None,
                 };
                 let claims = self.claims.entry(acquire.holder.clone()).or_default();
                 let is_known = |claim: &Claim| claim.acquire == *acquire;
@@ -187,7 +187,7 @@ impl Grants {
         errors.check(is_asked, "what is granted was asked for", || {
             format!("{grant:?} at {slot}, asked for were {claims:?}")
         });
-        let told = Told {
+        let told = DeliveredGrant {
             slot,
             parts: grant.parts.clone(),
             life: grant.life,
@@ -218,7 +218,7 @@ impl Grants {
         };
         let count = if any.is_some() { 1 } else { parts.count() };
         let is_session_right =
-            claim.acquire.life != Life::Session || grant.session == claim.session;
+            claim.acquire.life != Lifetime::Session || grant.session == claim.session;
         let are_named = grant.parts.count() == count && grant.parts.iter().all(asked);
         (are_named || is_channel_for(parts, &grant.parts)) && is_session_right
     }
@@ -273,13 +273,13 @@ impl Grants {
         }
         let now = self.stamp(slot);
         match (told.life, told.session) {
-            (Life::Session, Some(session)) => {
+            (Lifetime::Session, Some(session)) => {
                 let words = self.sessions.get(&session);
                 let until = words.and_then(|words| last(words, None, slot));
                 is_ended(self.session_ends.get(&session)) || until.is_none_or(|until| until <= now)
             }
-            (Life::Session, None) => true,
-            (Life::Lease { .. } | Life::Static | Life::Fixed { .. }, _) => {
+            (Lifetime::Session, None) => true,
+            (Lifetime::Lease { .. } | Lifetime::Static | Lifetime::Fixed { .. }, _) => {
                 let first = told.left_ms.map(|ms| after(self.stamp(told.slot), ms));
                 let words = self.leases.get(&fence);
                 let until = words.map_or(first, |words| last(words, first, slot));

@@ -18,21 +18,21 @@ mod replies;
 mod undelivered;
 
 use super::Violations;
-use super::dedup::Once;
-use super::grants::Grants;
-use super::items::Items;
-use super::lease_end::Lateness;
-use super::lease_validity::Beliefs;
-use super::limits::Permits;
-use super::locks::Locks;
-use super::not_applied::Callers;
-use super::queue_order::Order;
-use super::reads::Reads;
-use super::request_deadlines::Deadlines;
-use super::rights::Rights;
-use super::snapshots::Snapshots;
-use super::static_grants::StaticGrants;
-use super::votes::Votes;
+use super::dedup::DedupChecker;
+use super::grants::GrantChecker;
+use super::items::ItemChecker;
+use super::lease_end::LeaseEndChecker;
+use super::lease_validity::LeaseValidityChecker;
+use super::limits::LimitChecker;
+use super::locks::LockChecker;
+use super::not_applied::NotAppliedChecker;
+use super::queue_order::QueueOrderChecker;
+use super::reads::ReadChecker;
+use super::request_deadlines::DeadlineChecker;
+use super::rights::RightsChecker;
+use super::snapshots::SnapshotChecker;
+use super::static_grants::StaticGrantChecker;
+use super::votes::VoteChecker;
 use crate::Nanos;
 use crate::run::coverage::{Mark, Marks};
 use bytes::Bytes;
@@ -43,28 +43,28 @@ use std::collections::BTreeMap;
 use tenure_core::base::ids::{ChangeId, Fence, Slot, TicketId, ZoneId};
 use tenure_core::base::limits::HISTORY_MAX;
 use tenure_core::base::time::ClusterTime;
-use tenure_core::config::{self, Shared};
-use tenure_core::entry::{Entry, EntryKind, Start};
+use tenure_core::config::{self, SharedConfig};
+use tenure_core::entry::{Entry, EntryKind, LeadershipStart};
 use tenure_core::machine::{Limits, Machine};
 use tenure_core::protocol::answer::{Answer, Event, Grant, Loss, Refusal};
 use tenure_core::protocol::command::{Acquire, Command, CommandId, Operation};
-use tenure_core::protocol::lock_set::Parts;
+use tenure_core::protocol::lock_set::LockSet;
 
 /// The effect of one entry.
 #[derive(Debug)]
-pub struct Applied {
+pub struct AppliedEntry {
     digest: u64,
     stamp: ClusterTime,
     mark: config::ConfigVersion,
-    started: Start,
+    started: LeadershipStart,
     events: Vec<Event>,
 }
 
 /// A claim that is not decided yet.
 #[derive(Clone, Debug)]
-struct Claim {
+struct PendingClaim {
     command: Command,
-    parts: Parts,
+    parts: LockSet,
 }
 
 /// The checkers' own replay of the log.
@@ -72,52 +72,52 @@ struct Claim {
 pub struct History {
     machine: Machine,
     limits: Limits,
-    slots: Vec<Applied>,
-    tickets: BTreeMap<TicketId, Claim>,
+    slots: Vec<AppliedEntry>,
+    tickets: BTreeMap<TicketId, PendingClaim>,
     released: BTreeMap<(ZoneId, Fence), Nanos>,
     /// Grants that end with the client's connection, with the names of their holders.
     owners: BTreeMap<(ZoneId, Fence), Bytes>,
-    taken: forced::Taken,
+    taken: forced::ForcedGrants,
     /// The grants and their holders.
-    pub locks: Locks,
-    grants: Grants,
-    permits: Permits,
+    pub locks: LockChecker,
+    grants: GrantChecker,
+    permits: LimitChecker,
     /// The items of work queues.
-    pub items: Items,
+    pub items: ItemChecker,
     /// Whether a command has used limits or work queues.
     has_work: bool,
     /// The static grants of which no client has heard.
-    pub static_grants: StaticGrants,
+    pub static_grants: StaticGrantChecker,
     /// The requests, and what servers promised about them.
-    pub callers: Callers,
+    pub callers: NotAppliedChecker,
     /// The times by which requests must take effect.
-    pub deadlines: Deadlines,
+    pub deadlines: DeadlineChecker,
     /// The holders over time, to check reads.
-    pub reads: Reads,
-    cards: metadata::Cards,
-    closed: closed_zones::Closed,
-    rights: Rights,
+    pub reads: ReadChecker,
+    cards: metadata::MetadataLedger,
+    closed: closed_zones::ClosedZones,
+    rights: RightsChecker,
     /// The leases in true time.
-    pub lateness: Lateness,
+    pub lateness: LeaseEndChecker,
     /// The expected snapshots.
-    pub snapshots: Snapshots,
-    once: Once,
-    order: Order,
+    pub snapshots: SnapshotChecker,
+    once: DedupChecker,
+    order: QueueOrderChecker,
     first: Option<(Nanos, ClusterTime)>,
     stamp: ClusterTime,
     /// The last change of the shared configuration.
     configured: ChangeId,
-    changes: Vec<refusals::Made>,
+    changes: Vec<refusals::AppliedConfigChange>,
 }
 
 impl History {
     /// The shared configuration after the last chosen entry that was read.
-    pub const fn shared(&self) -> &Shared {
+    pub const fn shared(&self) -> &SharedConfig {
         self.machine.shared()
     }
 
     /// The history of a cluster that begins with `genesis`, and whose machines have `limits`.
-    pub fn new(genesis: Shared, limits: Limits) -> Self {
+    pub fn new(genesis: SharedConfig, limits: Limits) -> Self {
         Self {
             machine: Machine::with_limits(Limits {
                 history: HISTORY_MAX,
@@ -129,23 +129,23 @@ impl History {
             tickets: BTreeMap::new(),
             released: BTreeMap::new(),
             owners: BTreeMap::new(),
-            taken: forced::Taken::default(),
-            locks: Locks::default(),
-            grants: Grants::default(),
-            permits: Permits::default(),
-            items: Items::default(),
+            taken: forced::ForcedGrants::default(),
+            locks: LockChecker::default(),
+            grants: GrantChecker::default(),
+            permits: LimitChecker::default(),
+            items: ItemChecker::default(),
             has_work: false,
-            static_grants: StaticGrants::default(),
-            callers: Callers::default(),
-            deadlines: Deadlines::default(),
-            reads: Reads::default(),
-            cards: metadata::Cards::default(),
-            closed: closed_zones::Closed::default(),
-            rights: Rights::default(),
-            lateness: Lateness::default(),
-            snapshots: Snapshots::default(),
-            once: Once::default(),
-            order: Order::default(),
+            static_grants: StaticGrantChecker::default(),
+            callers: NotAppliedChecker::default(),
+            deadlines: DeadlineChecker::default(),
+            reads: ReadChecker::default(),
+            cards: metadata::MetadataLedger::default(),
+            closed: closed_zones::ClosedZones::default(),
+            rights: RightsChecker::default(),
+            lateness: LeaseEndChecker::default(),
+            snapshots: SnapshotChecker::default(),
+            once: DedupChecker::default(),
+            order: QueueOrderChecker::default(),
             first: None,
             stamp: ClusterTime::ZERO,
             configured: ChangeId::new(0),
@@ -155,7 +155,7 @@ impl History {
 }
 
 /// A command of an entry, and its answer.
-struct Case<'a> {
+struct AnsweredCommand<'a> {
     stamp: ClusterTime,
     command: &'a Command,
     answer: &'a Answer,
@@ -180,8 +180,8 @@ impl History {
     /// Reads all chosen entries that were not read yet.
     pub fn advance(
         &mut self,
-        votes: &Votes,
-        beliefs: &mut Beliefs,
+        votes: &VoteChecker,
+        beliefs: &mut LeaseValidityChecker,
         errors: &mut Violations,
         marks: &mut Marks,
     ) {
@@ -199,7 +199,7 @@ impl History {
         &mut self,
         slot: Slot,
         entry: &Entry,
-        beliefs: &mut Beliefs,
+        beliefs: &mut LeaseValidityChecker,
         errors: &mut Violations,
         marks: &mut Marks,
     ) {
@@ -255,7 +255,7 @@ impl History {
         for (zone, key) in self.locks.take_touched() {
             self.reads.on_touched(slot, zone, &key, &self.locks);
         }
-        self.slots.push(Applied {
+        self.slots.push(AppliedEntry {
             digest: self.machine.digest(),
             stamp: self.stamp,
             mark: self.machine.shared().mark(),
@@ -269,7 +269,7 @@ impl History {
         slot: Slot,
         event: &Event,
         commands: &BTreeMap<CommandId, Command>,
-        beliefs: &mut Beliefs,
+        beliefs: &mut LeaseValidityChecker,
         errors: &mut Violations,
         marks: &mut Marks,
     ) {
@@ -283,7 +283,7 @@ impl History {
                     );
                     return;
                 };
-                let case = Case {
+                let case = AnsweredCommand {
                     stamp,
                     command,
                     answer,
@@ -336,7 +336,7 @@ impl History {
         }
     }
 
-    fn write_down(&mut self, case: &Case<'_>, errors: &mut Violations) {
+    fn write_down(&mut self, case: &AnsweredCommand<'_>, errors: &mut Violations) {
         let (command, answer, stamp) = (case.command, case.answer, case.stamp);
         self.is_done_for_a_caller(case, errors);
         self.once.on_answer(command, answer, stamp, errors);
@@ -370,8 +370,8 @@ impl History {
 
     fn on_answered(
         &mut self,
-        case: &Case<'_>,
-        beliefs: &mut Beliefs,
+        case: &AnsweredCommand<'_>,
+        beliefs: &mut LeaseValidityChecker,
         errors: &mut Violations,
         marks: &mut Marks,
     ) {
@@ -451,7 +451,13 @@ impl History {
     }
 
     /// Checks a release: the client had the proof, or the server released a grant that no client was told of.
-    fn is_proved(&self, case: &Case<'_>, fence: Fence, beliefs: &Beliefs, errors: &mut Violations) {
+    fn is_proved(
+        &self,
+        case: &AnsweredCommand<'_>,
+        fence: Fence,
+        beliefs: &LeaseValidityChecker,
+        errors: &mut Violations,
+    ) {
         if matches!(case.answer, Answer::Released { already: true, .. }) {
             return;
         }
@@ -483,7 +489,7 @@ impl History {
         self.is_let_in(command, acquire, errors);
         self.locks.on_queued(zone, parts);
         self.waits_for_another(command, acquire, errors);
-        let claim = Claim {
+        let claim = PendingClaim {
             command: command.clone(),
             parts: parts.clone(),
         };
@@ -495,7 +501,7 @@ impl History {
         &mut self,
         ticket: TicketId,
         answer: &Answer,
-        beliefs: &mut Beliefs,
+        beliefs: &mut LeaseValidityChecker,
         errors: &mut Violations,
         marks: &mut Marks,
     ) {
@@ -561,7 +567,7 @@ impl History {
         &mut self,
         grant: &Grant,
         at_once: bool,
-        beliefs: &Beliefs,
+        beliefs: &LeaseValidityChecker,
         errors: &mut Violations,
     ) {
         self.locks.on_grant(grant, self.stamp, at_once, errors);

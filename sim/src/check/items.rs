@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tenure_core::base::ids::{Fence, ItemId, Slot};
 use tenure_core::protocol::answer::Grant;
 use tenure_core::protocol::key::{Key, KeyKind};
-use tenure_core::protocol::lock_set::Parts;
+use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::query::{ItemState, ItemView};
 
 #[derive(Debug)]
@@ -24,7 +24,7 @@ struct Item {
 
 /// All items that were ever pushed.
 #[derive(Debug, Default)]
-pub struct Items {
+pub struct ItemChecker {
     all: BTreeMap<ItemId, Item>,
     /// The item of each grant, as its worker was told.
     told: BTreeMap<Fence, ItemId>,
@@ -33,7 +33,7 @@ pub struct Items {
 }
 
 /// Whether `granted` is a channel of the queue from which `asked` wants an item.
-pub fn is_channel_for(asked: &Parts, granted: &Parts) -> bool {
+pub fn is_channel_for(asked: &LockSet, granted: &LockSet) -> bool {
     let channel = &granted.first().key;
     let is_channel = granted.count() == 1 && channel.kind() == KeyKind::Channel;
     is_channel && asked.is_for_item() && asked.first().key.queue() == channel.queue()
@@ -52,7 +52,7 @@ fn ready(items: &[ItemView]) -> BTreeSet<Key> {
     free.map(|it| it.channel.clone()).collect()
 }
 
-impl Items {
+impl ItemChecker {
     fn open(&self) -> impl Iterator<Item = (&ItemId, &Item)> {
         self.all.iter().filter(|(_, item)| item.ended.is_none())
     }

@@ -12,17 +12,17 @@ const APART: Nanos = 29_000_000_000;
 
 /// The leader that moved the leadership: the server, its start, and the last change of the
 /// configuration that it knew. After a change of the preferred location a leader may try again.
-pub type Giver = (usize, u64, ChangeId);
+pub type RelocatingLeader = (usize, u64, ChangeId);
 
 /// The servers to which the leadership was moved, by which leader, and when.
 #[derive(Debug, Default)]
-pub struct Places {
-    tried: BTreeMap<(Giver, NodeId), Nanos>,
+pub struct PlacementChecker {
+    tried: BTreeMap<(RelocatingLeader, NodeId), Nanos>,
 }
 
-impl Places {
+impl PlacementChecker {
     /// A leader moves the leadership to a server in the preferred location.
-    pub fn on_relocated(&mut self, giver: Giver, to: NodeId, errors: &mut Violations) {
+    pub fn on_relocated(&mut self, giver: RelocatingLeader, to: NodeId, errors: &mut Violations) {
         let now = errors.now;
         if let Some(before) = self.tried.insert((giver, to), now) {
             let apart = now - before;
@@ -44,7 +44,7 @@ mod tests {
     /// Lets server 1 move the leadership to server 3 at these seconds, after these changes. Returns
     /// whether a property was violated.
     fn breaks(moves: &[(u64, u64)]) -> bool {
-        let (mut places, mut errors) = (Places::default(), Violations::default());
+        let (mut places, mut errors) = (PlacementChecker::default(), Violations::default());
         for (second, change) in moves {
             errors.now = second * SECOND;
             let giver = (0, 1, ChangeId::new(*change));

@@ -16,7 +16,7 @@ use tenure_core::protocol::answer::Answer;
 
 /// What one start of a server has open, and when it heard of others.
 #[derive(Debug, Default)]
-struct Start {
+struct BootState {
     open: BTreeSet<Tag>,
     round_at: Option<HostTime>,
     /// For how long it has run. The times below count in this.
@@ -30,10 +30,10 @@ struct Start {
 
 /// The open requests of all servers.
 #[derive(Debug, Default)]
-pub struct OpenRequests(BTreeMap<NodeId, Start>);
+pub struct OpenRequests(BTreeMap<NodeId, BootState>);
 
 impl OpenRequests {
-    fn start_of(&mut self, process: &Process) -> &mut Start {
+    fn start_of(&mut self, process: &Process) -> &mut BootState {
         self.0.entry(process.node.identity().0).or_default()
     }
 

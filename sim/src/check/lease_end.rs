@@ -13,7 +13,7 @@ const PER_LEADER: Nanos = 1_200_000_000;
 const ALWAYS: Nanos = 2_000_000_000;
 
 #[derive(Clone, Copy, Debug)]
-struct Promised {
+struct PromisedLease {
     at: Nanos,
     ttl_ms: u64,
     leaders: u64,
@@ -21,14 +21,14 @@ struct Promised {
 
 /// The active leases, in true time.
 #[derive(Debug, Default)]
-pub struct Lateness {
+pub struct LeaseEndChecker {
     /// Whether a bound is known for this simulated world.
     pub is_judged: bool,
-    leases: BTreeMap<(ZoneId, Fence), Promised>,
+    leases: BTreeMap<(ZoneId, Fence), PromisedLease>,
     leaders: u64,
 }
 
-impl Lateness {
+impl LeaseEndChecker {
     /// A new leader began.
     pub fn on_leader(&mut self) {
         self.leaders += 1;
@@ -36,7 +36,7 @@ impl Lateness {
 
     /// A lease was granted or renewed, for `ttl_ms` from now on.
     pub fn on_promised(&mut self, place: (ZoneId, Fence), ttl_ms: u64, errors: &Violations) {
-        let promised = Promised {
+        let promised = PromisedLease {
             at: errors.now,
             ttl_ms,
             leaders: self.leaders,

@@ -7,10 +7,10 @@ use crate::Nanos;
 use std::collections::BTreeMap;
 use tenure_core::base::ids::{Fence, Slot, ZoneId};
 use tenure_core::protocol::answer::Grant;
-use tenure_core::protocol::lock_set::{Part, Parts};
+use tenure_core::protocol::lock_set::{LockSet, Part};
 
 /// Whether two claims ask for the same key in modes that exclude each other.
-fn meets(one: &Parts, other: &Parts) -> bool {
+fn meets(one: &LockSet, other: &LockSet) -> bool {
     let meets = |part: &Part| {
         let same = other.of(&part.key);
         same.is_some_and(|other| !compatible(part.mode, other.mode))
@@ -20,16 +20,16 @@ fn meets(one: &Parts, other: &Parts) -> bool {
 
 /// A client's belief that it holds these locks, until `until`.
 #[derive(Clone, Debug)]
-struct Belief {
+struct ValidityWindow {
     client: usize,
-    parts: Parts,
+    parts: LockSet,
     until: Nanos,
 }
 
 /// The beliefs of all clients.
 #[derive(Debug, Default)]
-pub struct Beliefs {
-    held: BTreeMap<(ZoneId, Fence), Belief>,
+pub struct LeaseValidityChecker {
+    held: BTreeMap<(ZoneId, Fence), ValidityWindow>,
     /// The grants that operators took, and their positions in the log. The old holder may believe
     /// in its grant for a while, and the next holder does not wait for that (rule 16).
     taken: BTreeMap<(ZoneId, Fence), Slot>,
@@ -37,13 +37,13 @@ pub struct Beliefs {
     replaced: BTreeMap<(ZoneId, Fence), Fence>,
 }
 
-impl Beliefs {
+impl LeaseValidityChecker {
     /// A client was told that it holds these locks, and believes that until `until`.
     pub fn on_held(
         &mut self,
         now: Nanos,
         client: usize,
-        (place, parts): ((ZoneId, Fence), &Parts),
+        (place, parts): ((ZoneId, Fence), &LockSet),
         until: Nanos,
         errors: &mut Violations,
     ) {
@@ -64,7 +64,7 @@ impl Beliefs {
                 },
             );
         }
-        let belief = Belief {
+        let belief = ValidityWindow {
             client,
             parts: parts.clone(),
             until,

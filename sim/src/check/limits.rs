@@ -6,7 +6,7 @@
 //! entry, or between its offer and its grant. Then only what holds in both cases is checked.
 
 use super::Violations;
-use super::locks::Locks;
+use super::locks::LockChecker;
 use crate::run::coverage::{Mark, Marks};
 use std::collections::BTreeMap;
 use tenure_core::base::ids::{Fence, TicketId, ZoneId};
@@ -53,7 +53,7 @@ fn overridden(name: &str) -> Option<&str> {
 
 /// A grant for limits or for an item.
 #[derive(Debug)]
-struct Counted {
+struct CountedGrant {
     key: Key,
     permits: u64,
     counters: Vec<Counter>,
@@ -62,17 +62,17 @@ struct Counted {
 
 /// The limits, and the grants that they count.
 #[derive(Debug)]
-pub struct Permits {
+pub struct LimitChecker {
     /// The rules at first, and after each change.
     versions: Vec<Rules>,
     /// The version with which the present entry began.
     first: usize,
     /// The earliest version by which each offer may have been made.
     offers: BTreeMap<TicketId, usize>,
-    counted: BTreeMap<(ZoneId, Fence), Counted>,
+    counted: BTreeMap<(ZoneId, Fence), CountedGrant>,
 }
 
-impl Default for Permits {
+impl Default for LimitChecker {
     fn default() -> Self {
         Self {
             versions: vec![Rules::new()],
@@ -83,7 +83,7 @@ impl Default for Permits {
     }
 }
 
-impl Permits {
+impl LimitChecker {
     fn rules(&self) -> &Rules {
         &self.versions[self.versions.len() - 1]
     }
@@ -122,7 +122,7 @@ impl Permits {
     pub fn on_applied(
         &mut self,
         (events, stamp): (&[Event], ClusterTime),
-        locks: &Locks,
+        locks: &LockChecker,
         errors: &mut Violations,
         marks: &mut Marks,
     ) {
@@ -188,7 +188,7 @@ impl Permits {
             let then = counters(rules, &pairs);
             common.retain(|counter| then.contains(counter));
         }
-        let counted = Counted {
+        let counted = CountedGrant {
             key: key.clone(),
             permits: permits.unwrap_or(1),
             counters: common,

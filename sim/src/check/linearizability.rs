@@ -9,7 +9,7 @@
 //! Each lock is checked alone: a claim for several locks is a call in the history of each. The
 //! checkers of the log verify that it takes all of them at one point.
 
-use super::call_history::{Call, Told};
+use super::call_history::{Call, CallOutcome};
 use super::locks::compatible;
 use crate::Nanos;
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,18 +41,18 @@ struct Holder {
 
 /// The state of a sequential lock.
 #[derive(Clone, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
-struct Lock {
+struct SequentialLock {
     last: Fence,
     /// The active grants. One that is not kept may have expired.
     holders: BTreeMap<Fence, Holder>,
 }
 
-impl Lock {
+impl SequentialLock {
     /// The lock after a call; none if the call can't have this answer.
-    fn after(&self, told: &Told) -> Option<Self> {
+    fn after(&self, told: &CallOutcome) -> Option<Self> {
         let mut next = self.clone();
         match told {
-            Told::Granted { fence, mode, kept } => {
+            CallOutcome::Granted { fence, mode, kept } => {
                 let meets = |holder: &Holder| !compatible(holder.mode, *mode);
                 let stands = |holder: &Holder| holder.kept && meets(holder);
                 if *fence <= self.last || self.holders.values().any(stands) {
@@ -63,17 +63,17 @@ impl Lock {
                 next.holders.insert(*fence, Holder { mode, kept });
                 next.last = *fence;
             }
-            Told::Released { fence, already } => {
+            CallOutcome::Released { fence, already } => {
                 if next.holders.remove(fence).is_none() && !already {
                     return None;
                 }
             }
-            Told::Converted { fence, mode } => {
+            CallOutcome::Converted { fence, mode } => {
                 if let Some(holder) = next.holders.get_mut(fence) {
                     holder.mode = *mode;
                 }
             }
-            Told::Read { fences } => {
+            CallOutcome::Read { fences } => {
                 let all_hold = fences.iter().all(|fence| self.holders.contains_key(fence));
                 let mut kept = self.holders.iter().filter(|(_, holder)| holder.kept);
                 if !all_hold || !kept.all(|(fence, _)| fences.contains(fence)) {
@@ -112,12 +112,14 @@ fn without_unheard(mut calls: Vec<Call>) -> Vec<Call> {
     let heard: BTreeSet<Fence> = calls
         .iter()
         .filter_map(|call| match call.told {
-            Told::Granted { fence, .. } => Some(fence),
-            Told::Released { .. } | Told::Converted { .. } | Told::Read { .. } => None,
+            CallOutcome::Granted { fence, .. } => Some(fence),
+            CallOutcome::Released { .. }
+            | CallOutcome::Converted { .. }
+            | CallOutcome::Read { .. } => None,
         })
         .collect();
     for call in &mut calls {
-        if let Told::Read { fences } = &mut call.told {
+        if let CallOutcome::Read { fences } = &mut call.told {
             fences.retain(|fence| heard.contains(fence));
         }
     }
@@ -136,7 +138,10 @@ fn beginning(mut calls: Vec<Call>) -> Vec<Call> {
         if is_open {
             call.returned = None;
         }
-        let is_less = matches!(call.told, Told::Released { .. } | Told::Converted { .. });
+        let is_less = matches!(
+            call.told,
+            CallOutcome::Released { .. } | CallOutcome::Converted { .. }
+        );
         !is_open || is_less && call.called <= until
     });
     calls
@@ -147,17 +152,17 @@ fn end(call: &Call) -> Nanos {
 }
 
 /// One step of the search: the call that was placed, and the state before it.
-struct Placed {
+struct SearchStep {
     call: usize,
-    lock: Lock,
+    lock: SequentialLock,
 }
 
 fn check_lock(calls: Vec<&Call>) -> Verdict {
     let calls = without_unheard(beginning(calls.into_iter().cloned().collect()));
     let mut placed = vec![false; calls.len()];
-    let mut lock = Lock::default();
-    let mut path: Vec<Placed> = Vec::new();
-    let mut tried: BTreeSet<(Vec<u64>, Lock)> = BTreeSet::new();
+    let mut lock = SequentialLock::default();
+    let mut path: Vec<SearchStep> = Vec::new();
+    let mut tried: BTreeSet<(Vec<u64>, SequentialLock)> = BTreeSet::new();
     let mut from = 0;
     let mut furthest = 0;
     for _ in 0..TRIES_MAX {
@@ -174,7 +179,7 @@ fn check_lock(calls: Vec<&Call>) -> Verdict {
         if let Some((call, next)) = choice {
             let lock_before = std::mem::replace(&mut lock, next);
             placed[call] = true;
-            path.push(Placed {
+            path.push(SearchStep {
                 call,
                 lock: lock_before,
             });

@@ -13,15 +13,15 @@ use tenure_core::base::ids::{Fence, SessionId, ZoneId};
 use tenure_core::base::limits::{GRACE, GRACE_INTERVAL};
 use tenure_core::base::time::ClusterTime;
 use tenure_core::protocol::answer::{Answer, Grant};
-use tenure_core::protocol::command::{Command, Life, Mode};
+use tenure_core::protocol::command::{Command, Lifetime, Mode};
 use tenure_core::protocol::key::Key;
-use tenure_core::protocol::lock_set::{Part, Parts};
+use tenure_core::protocol::lock_set::{LockSet, Part};
 
 /// An active grant.
 #[derive(Clone, Debug)]
-pub struct Live {
+pub struct LiveGrant {
     /// The locks and their modes.
-    pub parts: Parts,
+    pub parts: LockSet,
     /// The session that owns the grant, if any.
     pub session: Option<SessionId>,
     /// When the grant ends, if it has an end of its own.
@@ -38,20 +38,20 @@ pub struct Live {
 
 /// A lost grant, which keeps other clients out until its lock delay is over.
 #[derive(Clone, Debug)]
-struct Lost {
-    parts: Parts,
+struct LostGrant {
+    parts: LockSet,
     until: ClusterTime,
 }
 
 /// After a change of leader everything that was alive lives a little longer, at most once in ten seconds.
 #[derive(Clone, Copy, Debug, Default)]
-struct Grace {
+struct GracePeriod {
     alive_after: ClusterTime,
     until: ClusterTime,
     given: Option<ClusterTime>,
 }
 
-impl Grace {
+impl GracePeriod {
     fn end(self, deadline: ClusterTime) -> ClusterTime {
         if deadline > self.alive_after {
             deadline.max(self.until)
@@ -75,9 +75,9 @@ impl Session {
 
 /// The record of all grants and sessions.
 #[derive(Debug, Default)]
-pub struct Locks {
-    live: BTreeMap<(ZoneId, Fence), Live>,
-    lost: BTreeMap<(ZoneId, Fence), Lost>,
+pub struct LockChecker {
+    live: BTreeMap<(ZoneId, Fence), LiveGrant>,
+    lost: BTreeMap<(ZoneId, Fence), LostGrant>,
     highest: BTreeMap<(ZoneId, Key), Fence>,
     /// Grants that overlap with an earlier one. That is right only if the earlier grant ended or was weakened in the same
     /// entry: the events report a grant before the release that made it possible.
@@ -86,7 +86,7 @@ pub struct Locks {
     /// The grants that operators took or revoked, by session.
     taken: BTreeMap<SessionId, BTreeSet<Fence>>,
     opened: BTreeSet<SessionId>,
-    grace: Grace,
+    grace: GracePeriod,
     touched: BTreeSet<(ZoneId, Key)>,
     /// The last known capacity of each lock that is shared by permits.
     capacities: BTreeMap<(ZoneId, Key), u32>,
@@ -152,9 +152,9 @@ pub fn compatible(a: Mode, b: Mode) -> bool {
     permits(a) && permits(b) || beside(a, b) || beside(b, a)
 }
 
-impl Locks {
+impl LockChecker {
     /// An active grant.
-    pub fn live(&self, zone: ZoneId, fence: Fence) -> Option<&Live> {
+    pub fn live(&self, zone: ZoneId, fence: Fence) -> Option<&LiveGrant> {
         self.live.get(&(zone, fence))
     }
 
@@ -179,7 +179,7 @@ impl Locks {
     pub fn standing(&self) -> usize {
         let live = self.live.values().map(|live| &live.parts);
         let lost = self.lost.values().map(|lost| &lost.parts);
-        live.chain(lost).map(Parts::count).sum()
+        live.chain(lost).map(LockSet::count).sum()
     }
 
     /// The number of keys that may still have to be cleaned up without an event.
@@ -192,7 +192,7 @@ impl Locks {
         std::mem::take(&mut self.touched)
     }
 
-    fn touch(&mut self, zone: ZoneId, parts: &Parts) {
+    fn touch(&mut self, zone: ZoneId, parts: &LockSet) {
         let keys = parts.iter().map(|part| (zone, part.key.clone()));
         self.touched.extend(keys);
     }
@@ -218,7 +218,7 @@ impl Locks {
     }
 
     /// A claim was queued. It may be the first to state the capacity of a lock.
-    pub fn on_queued(&mut self, zone: ZoneId, parts: &Parts) {
+    pub fn on_queued(&mut self, zone: ZoneId, parts: &LockSet) {
         for part in parts.iter() {
             if let Mode::Permits { capacity, .. } = part.mode {
                 self.on_resized(zone, &part.key, capacity);
@@ -232,13 +232,13 @@ impl Locks {
     }
 
     /// Whether the last stated capacity of a lock of this claim is `capacity`.
-    pub fn has_capacity(&self, zone: ZoneId, parts: &Parts, capacity: u32) -> bool {
+    pub fn has_capacity(&self, zone: ZoneId, parts: &LockSet, capacity: u32) -> bool {
         let of = |part: &Part| self.capacities.get(&(zone, part.key.clone()));
         parts.iter().any(|part| of(part) == Some(&capacity))
     }
 
     fn permits(&self, zone: ZoneId, key: &Key) -> u64 {
-        let of = |parts: &Parts| match parts.of(key)?.mode {
+        let of = |parts: &LockSet| match parts.of(key)?.mode {
             Mode::Permits { n, .. } => Some(u64::from(n)),
             _ => None,
         };
@@ -296,11 +296,13 @@ impl Locks {
             }
         }
         let deadline = match grant.life {
-            Life::Lease { ttl_ms } => Some(after_ms(stamp, ttl_ms)),
-            Life::Static | Life::Fixed { .. } => grant.remaining_ms.map(|ms| after_ms(stamp, ms)),
-            Life::Session => None,
+            Lifetime::Lease { ttl_ms } => Some(after_ms(stamp, ttl_ms)),
+            Lifetime::Static | Lifetime::Fixed { .. } => {
+                grant.remaining_ms.map(|ms| after_ms(stamp, ms))
+            }
+            Lifetime::Session => None,
         };
-        let live = Live {
+        let live = LiveGrant {
             parts: grant.parts.clone(),
             session: grant.session,
             deadline,
@@ -323,7 +325,7 @@ impl Locks {
     pub fn on_replayed(&mut self, grant: &Grant) {
         let live = self.live.get_mut(&(grant.zone, grant.fence));
         if let Some(live) =
-            live.filter(|_| grant.life == Life::Static && grant.remaining_ms.is_none())
+            live.filter(|_| grant.life == Lifetime::Static && grant.remaining_ms.is_none())
         {
             live.deadline = None;
         }
@@ -362,7 +364,7 @@ impl Locks {
             }
             Answer::SessionClosed { session } => {
                 self.sessions.remove(session);
-                let of_it = |_: &_, live: &mut Live| live.session == Some(*session);
+                let of_it = |_: &_, live: &mut LiveGrant| live.session == Some(*session);
                 let ended: Vec<_> = self.live.extract_if(.., of_it).collect();
                 for ((zone, _), live) in ended {
                     self.touch(zone, &live.parts);
@@ -429,7 +431,7 @@ impl Locks {
     }
 
     /// Whether the time of a revoked grant is over, though it may not be swept yet.
-    pub fn is_over(&self, live: &Live, stamp: ClusterTime) -> bool {
+    pub fn is_over(&self, live: &LiveGrant, stamp: ClusterTime) -> bool {
         live.last.is_some_and(|last| self.grace.end(last) <= stamp)
     }
 
@@ -473,10 +475,10 @@ impl Locks {
     }
 
     /// Keeps other clients out of a lost grant for as long as its lock delay.
-    fn keep(&mut self, place: (ZoneId, Fence), live: &Live, stamp: ClusterTime) {
+    fn keep(&mut self, place: (ZoneId, Fence), live: &LiveGrant, stamp: ClusterTime) {
         if live.delay_ms > 0 {
             let (parts, until) = (live.parts.clone(), after_ms(stamp, live.delay_ms));
-            self.lost.insert(place, Lost { parts, until });
+            self.lost.insert(place, LostGrant { parts, until });
         }
     }
 
@@ -511,7 +513,7 @@ impl Locks {
     /// gone, unless that room was used up too (rule 42).
     pub fn on_applied(&mut self, stamp: ClusterTime, room: usize, errors: &mut Violations) {
         let grace = self.grace;
-        let over = |_: &_, lost: &mut Lost| grace.end(lost.until) <= stamp;
+        let over = |_: &_, lost: &mut LostGrant| grace.end(lost.until) <= stamp;
         for (_, lost) in self.lost.extract_if(.., over) {
             self.unsaid += lost.parts.count();
         }
@@ -543,7 +545,7 @@ impl Locks {
             return;
         }
         let late = |deadline: ClusterTime| grace.end(deadline) < stamp;
-        let is_over = |live: &Live| match live.last {
+        let is_over = |live: &LiveGrant| match live.last {
             // The end of a renewed grant is told in whole milliseconds.
             Some(last) => {
                 let told = live.deadline.map_or(last, |deadline| after_ms(deadline, 1));

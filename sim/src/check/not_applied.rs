@@ -5,13 +5,13 @@ use super::Violations;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use tenure_core::base::ids::{Boot, NodeId, RequestId, SessionId, Slot, Tag};
-use tenure_core::node::input::{Ask, Request};
+use tenure_core::node::input::{ClientRequest, Request};
 use tenure_core::node::output::Failure;
-use tenure_core::protocol::command::{Client, Command, CommandId, Operation};
+use tenure_core::protocol::command::{Command, CommandId, Operation, RetryIdentity};
 
 /// What connects a command of the log with a request.
 #[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub(super) enum Name {
+pub(super) enum RequestIdentity {
     Key(RequestId),
     Session(SessionId, u64),
     /// The holder's name, for a claim without a request key or session. Simulated clients use a new
@@ -19,10 +19,10 @@ pub(super) enum Name {
     Holder(Bytes),
 }
 
-impl Name {
+impl RequestIdentity {
     pub(super) fn of_request(request: &Request) -> Option<Self> {
         let holder = match &request.ask {
-            Ask::Acquire(acquire) => Some(&acquire.holder),
+            ClientRequest::Acquire(acquire) => Some(&acquire.holder),
             _ => None,
         };
         Self::new(request.client, holder)
@@ -36,37 +36,37 @@ impl Name {
         Self::new(command.client, holder)
     }
 
-    fn new(client: Client, holder: Option<&Bytes>) -> Option<Self> {
+    fn new(client: RetryIdentity, holder: Option<&Bytes>) -> Option<Self> {
         match client {
-            Client::Key(id) => Some(Self::Key(id)),
-            Client::Session { id, seq, .. } => Some(Self::Session(id, seq.get())),
-            Client::None => holder.cloned().map(Self::Holder),
+            RetryIdentity::Key(id) => Some(Self::Key(id)),
+            RetryIdentity::Session { id, seq, .. } => Some(Self::Session(id, seq.get())),
+            RetryIdentity::None => holder.cloned().map(Self::Holder),
         }
     }
 }
 
 /// A server in one of its starts, and a request that it received.
-pub(super) type Place = (NodeId, Boot, Name);
+pub(super) type ReceivedRequest = (NodeId, Boot, RequestIdentity);
 
 /// The requests of clients, and the promises that servers made about them.
 #[derive(Debug, Default)]
-pub struct Callers {
+pub struct NotAppliedChecker {
     /// Whether no link duplicates messages. Of two copies a leader may refuse one and execute the
     /// other.
     pub is_judged: bool,
     /// For each request the number of copies that a server received and has not refused.
-    taken: BTreeMap<Place, u32>,
-    asked: BTreeMap<Tag, Place>,
-    done: BTreeSet<Place>,
+    taken: BTreeMap<ReceivedRequest, u32>,
+    asked: BTreeMap<Tag, ReceivedRequest>,
+    done: BTreeSet<ReceivedRequest>,
     /// Claims without a key whose clients disconnected before the answer, with the last chosen slot
     /// at that time.
     gone: BTreeMap<Bytes, Slot>,
 }
 
-impl Callers {
+impl NotAppliedChecker {
     /// A server received a request.
     pub fn on_asked(&mut self, (node, boot): (NodeId, Boot), tag: Tag, request: &Request) {
-        if let Some(name) = Name::of_request(request) {
+        if let Some(name) = RequestIdentity::of_request(request) {
             let place = (node, boot, name);
             *self.taken.entry(place.clone()).or_default() += 1;
             self.asked.insert(tag, place);
@@ -75,7 +75,7 @@ impl Callers {
 
     /// A server learned that a client disconnected, when `last` was the last chosen slot.
     pub fn on_gone(&mut self, tag: Tag, last: Slot) {
-        if let Some((_, _, Name::Holder(holder))) = self.asked.remove(&tag) {
+        if let Some((_, _, RequestIdentity::Holder(holder))) = self.asked.remove(&tag) {
             self.gone.insert(holder, last);
         }
     }
@@ -111,7 +111,7 @@ impl Callers {
         };
         // The claim of a user that lost its right was in the queue already, and leaves it.
         let is_barred = matches!(failure, Failure::Unauthenticated(_) | Failure::Forbidden(_));
-        let is_new = |place: &Place| !(is_barred && self.done.contains(place));
+        let is_new = |place: &ReceivedRequest| !(is_barred && self.done.contains(place));
         let asked = self.asked.remove(&tag).filter(|_| is_promise);
         let Some(place) = asked.filter(is_new) else {
             return;
@@ -128,7 +128,7 @@ impl Callers {
     /// was changed.
     pub fn on_done(&mut self, command: &Command, errors: &mut Violations) {
         let CommandId { node, boot, .. } = command.command_id;
-        let Some(name) = Name::of_command(command) else {
+        let Some(name) = RequestIdentity::of_command(command) else {
             return;
         };
         let place = (node, boot, name);

@@ -5,16 +5,16 @@
 //! differ.
 
 use super::Violations;
-use super::votes::Votes;
+use super::votes::VoteChecker;
 use std::collections::BTreeMap;
 use tenure_core::base::ids::{Ballot, Boot, Slot};
 use tenure_core::entry::Entry;
-use tenure_core::replica::message::Report;
-use tenure_core::replica::record::Recovered;
+use tenure_core::replica::message::AcceptedReport;
+use tenure_core::replica::record::RecoveredState;
 
 /// A part of a promise: the slots from `first` on, and before `next`.
 #[derive(Clone, Copy, Debug)]
-pub struct Part<'a> {
+pub struct PromisePart<'a> {
     /// The promised ballot.
     pub ballot: Ballot,
     /// The first slot of this part, above all decided slots.
@@ -22,12 +22,12 @@ pub struct Part<'a> {
     /// The first slot after this part; none if this is the last part.
     pub next: Option<Slot>,
     /// The values that the server accepted in these slots.
-    pub reports: &'a [Report],
+    pub reports: &'a [AcceptedReport],
 }
 
 /// The promises and the disk image of one server.
 #[derive(Debug, Default)]
-pub struct Promises {
+pub struct PromiseChecker {
     boot: Boot,
     /// The highest ballot that the server told another one it promised.
     said: Ballot,
@@ -49,7 +49,7 @@ pub struct Promises {
     decided: Slot,
 }
 
-impl Promises {
+impl PromiseChecker {
     /// This promise is durable in the superblock.
     pub fn on_promise_durable(&mut self, server: usize, ballot: Ballot, errors: &mut Violations) {
         errors.check(ballot >= self.durable, "promises never go back", || {
@@ -89,8 +89,8 @@ impl Promises {
     pub fn on_say_part(
         &self,
         server: usize,
-        part: &Part<'_>,
-        votes: &Votes,
+        part: &PromisePart<'_>,
+        votes: &VoteChecker,
         errors: &mut Violations,
     ) {
         let number = server + 1;
@@ -134,7 +134,7 @@ impl Promises {
         server: usize,
         ballot: Ballot,
         (base, upto): (Slot, Slot),
-        votes: &Votes,
+        votes: &VoteChecker,
         errors: &mut Violations,
     ) {
         self.on_say_promise(server, ballot, errors);
@@ -187,7 +187,7 @@ impl Promises {
 
     /// Whether the disk image has all that is chosen up to here, or may have had it before the disk
     /// was lost.
-    pub fn has_all(&self, upto: Slot, votes: &Votes) -> bool {
+    pub fn has_all(&self, upto: Slot, votes: &VoteChecker) -> bool {
         if self.is_lost {
             return true;
         }
@@ -234,8 +234,8 @@ impl Promises {
     pub fn on_recovered(
         &mut self,
         server: usize,
-        recovered: &Recovered,
-        votes: &Votes,
+        recovered: &RecoveredState,
+        votes: &VoteChecker,
         errors: &mut Violations,
     ) {
         let name = server + 1;

@@ -9,7 +9,7 @@ use tenure_core::base::ids::{TicketId, ZoneId};
 use tenure_core::base::time::ClusterTime;
 use tenure_core::protocol::command::{Acquire, Mode};
 use tenure_core::protocol::key::Key;
-use tenure_core::protocol::lock_set::{Part, Parts};
+use tenure_core::protocol::lock_set::{LockSet, Part};
 
 /// The position of a waiter. Conversions, whose first field is false, go before all other claims.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
@@ -29,9 +29,9 @@ impl QueueKey {
 
 /// The wait queues by key, in the order of their positions.
 #[derive(Debug, Default)]
-pub struct Order {
+pub struct QueueOrderChecker {
     lines: BTreeMap<(ZoneId, Key), BTreeMap<QueueKey, Mode>>,
-    of_ticket: BTreeMap<TicketId, (ZoneId, QueueKey, Parts)>,
+    of_ticket: BTreeMap<TicketId, (ZoneId, QueueKey, LockSet)>,
     /// Claims for any of several locks. The log does not tell which queues they leave, so they are
     /// in none here.
     any: BTreeSet<TicketId>,
@@ -43,11 +43,11 @@ pub struct Order {
     last: TicketId,
 }
 
-impl Order {
+impl QueueOrderChecker {
     /// The number of queue entries in use.
     pub fn waiting(&self) -> usize {
         let parts = self.of_ticket.values().map(|(_, _, parts)| parts);
-        parts.map(Parts::count).sum()
+        parts.map(LockSet::count).sum()
     }
 
     /// The number of keys that a waiting ticket asks for.
@@ -77,7 +77,7 @@ impl Order {
     pub fn on_conversion_queued(
         &mut self,
         ticket: TicketId,
-        (zone, parts, came): (ZoneId, &Parts, ClusterTime),
+        (zone, parts, came): (ZoneId, &LockSet, ClusterTime),
         errors: &mut Violations,
     ) {
         let turn = QueueKey::of_conversion(came, ticket);
@@ -86,7 +86,7 @@ impl Order {
 
     fn enqueue(
         &mut self,
-        (zone, parts): (ZoneId, &Parts),
+        (zone, parts): (ZoneId, &LockSet),
         turn: QueueKey,
         is_any: bool,
         errors: &mut Violations,
@@ -180,7 +180,7 @@ impl Order {
     /// A holder got a stronger mode at once. Checks that it delays no earlier conversion.
     pub fn on_converted_at_once(
         &self,
-        (zone, parts, came): (ZoneId, &Parts, ClusterTime),
+        (zone, parts, came): (ZoneId, &LockSet, ClusterTime),
         errors: &mut Violations,
     ) {
         let turn = QueueKey::of_conversion(came, TicketId::new(u64::MAX));
@@ -189,7 +189,7 @@ impl Order {
 
     fn overtakes_no_claim(
         &self,
-        (zone, parts): (ZoneId, &Parts),
+        (zone, parts): (ZoneId, &LockSet),
         turn: QueueKey,
         errors: &mut Violations,
     ) {

@@ -2,7 +2,7 @@
 //! that was answered before the read began.
 
 use super::Violations;
-use super::locks::Locks;
+use super::locks::LockChecker;
 use std::collections::BTreeMap;
 use tenure_core::base::ids::{Fence, Slot, ZoneId};
 use tenure_core::protocol::key::Key;
@@ -13,15 +13,15 @@ type Holders = (Slot, Vec<Fence>);
 
 /// The holders of each lock after each entry that changed them.
 #[derive(Debug, Default)]
-pub struct Reads {
+pub struct ReadChecker {
     holders: BTreeMap<(ZoneId, Key), Vec<Holders>>,
     /// The highest position of the log in any answer so far.
     pub answered: Slot,
 }
 
-impl Reads {
+impl ReadChecker {
     /// An entry changed the holders of `key`.
-    pub fn on_touched(&mut self, slot: Slot, zone: ZoneId, key: &Key, locks: &Locks) {
+    pub fn on_touched(&mut self, slot: Slot, zone: ZoneId, key: &Key, locks: &LockChecker) {
         let now = locks.holders(zone, key);
         let then = self.holders.entry((zone, key.clone())).or_default();
         if then.last().is_none_or(|(_, before)| *before != now) {

@@ -2,14 +2,14 @@
 //! its sending if its client dated it, and otherwise from its arrival at a server.
 
 use super::Violations;
-use super::not_applied::{Name, Place};
+use super::not_applied::{ReceivedRequest, RequestIdentity};
 use crate::Nanos;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tenure_core::base::ids::{Boot, NodeId};
 use tenure_core::base::limits::REQUEST_PATIENCE;
 use tenure_core::base::time::ClusterTime;
-use tenure_core::node::input::{Ask, Request};
+use tenure_core::node::input::{ClientRequest, Request};
 use tenure_core::protocol::command::{Command, CommandId};
 
 /// A server may have heard a time from a leader whose successor goes on from an earlier one.
@@ -19,24 +19,26 @@ const SLACK: Duration = Duration::from_secs(1);
 pub fn counts_from_sending(request: &Request) -> bool {
     let is_harmless = matches!(
         request.ask,
-        Ask::Renew { .. } | Ask::KeepAlive { .. } | Ask::CloseSession { .. }
+        ClientRequest::Renew { .. }
+            | ClientRequest::KeepAlive { .. }
+            | ClientRequest::CloseSession { .. }
     );
     request.timing.sent_after.is_some() && !is_harmless
 }
 
 /// The moments from which the time of requests counts, and what agreed time was then.
 #[derive(Debug, Default)]
-pub struct Deadlines {
+pub struct DeadlineChecker {
     /// For each request at each server, the true time from which its latest copy counts.
-    begins: BTreeMap<Place, Nanos>,
+    begins: BTreeMap<ReceivedRequest, Nanos>,
     /// The true time at which each stamp was first proposed, until a later one is chosen.
     proposed: BTreeMap<ClusterTime, Nanos>,
     /// The stamps of the chosen entries, with the true time by which each was proposed.
     chosen: Vec<(Nanos, ClusterTime)>,
-    done: BTreeSet<Name>,
+    done: BTreeSet<RequestIdentity>,
 }
 
-impl Deadlines {
+impl DeadlineChecker {
     /// A server received a request.
     pub fn on_asked(
         &mut self,
@@ -46,7 +48,7 @@ impl Deadlines {
     ) {
         let is_dated = counts_from_sending(request);
         let begin = if is_dated { sent } else { arrived };
-        if let Some(name) = Name::of_request(request) {
+        if let Some(name) = RequestIdentity::of_request(request) {
             let latest = self.begins.entry((node, boot, name)).or_default();
             *latest = begin.max(*latest);
         }
@@ -68,7 +70,7 @@ impl Deadlines {
 
     /// A command took effect at `stamp`, or its answer was repeated.
     pub fn on_done(&mut self, command: &Command, stamp: ClusterTime, errors: &mut Violations) {
-        let Some(name) = Name::of_command(command) else {
+        let Some(name) = RequestIdentity::of_command(command) else {
             return;
         };
         let CommandId { node, boot, .. } = command.command_id;

@@ -9,7 +9,7 @@ use std::time::Duration;
 use tenure_core::base::ids::ChangeId;
 use tenure_core::base::limits::{LEADER_PATIENCE, REQUEST_PATIENCE};
 use tenure_core::base::time::ClusterTime;
-use tenure_core::config::{self, Locks, Shared, Verb};
+use tenure_core::config::{self, Locks, SharedConfig, Verb};
 use tenure_core::protocol::command::{Command, CommandId, Operation};
 use tenure_core::protocol::key::Key;
 
@@ -19,12 +19,12 @@ const LATE: Duration = LEADER_PATIENCE.saturating_add(REQUEST_PATIENCE);
 
 /// The rights that were in force, and until when.
 #[derive(Clone, Debug, Default)]
-pub struct Rights {
+pub struct RightsChecker {
     past: VecDeque<(ClusterTime, config::Rights)>,
     last: Option<(ChangeId, config::Rights)>,
 }
 
-impl Rights {
+impl RightsChecker {
     /// Checks the commands of an entry before it is applied.
     pub fn on_entry(
         &mut self,
@@ -77,7 +77,7 @@ impl Rights {
     }
 
     /// Records the rights after an entry.
-    pub fn on_applied(&mut self, now: ClusterTime, shared: &Shared) {
+    pub fn on_applied(&mut self, now: ClusterTime, shared: &SharedConfig) {
         let change = shared.mark().change;
         if self.last.as_ref().is_some_and(|(last, _)| *last == change) {
             return;
@@ -119,14 +119,14 @@ mod tests {
     use crate::workload::ZONE;
     use tenure_core::base::ids::{Boot, NodeId, Slot};
     use tenure_core::config::{Change, Right, Rule, UserQuota};
-    use tenure_core::protocol::command::{Client, Validity};
+    use tenure_core::protocol::command::{RetryIdentity, Validity};
 
     fn path(name: &str) -> Key {
         Key::from_path(name).expect("a path is a key")
     }
 
     /// Whether the checker reports a user's change of a lock as forbidden.
-    fn is_found(rights: &Rights, now: ClusterTime, lock: &str) -> bool {
+    fn is_found(rights: &RightsChecker, now: ClusterTime, lock: &str) -> bool {
         let command_id = CommandId {
             node: NodeId::new(1),
             boot: Boot::new(1),
@@ -136,7 +136,7 @@ mod tests {
             validity: Validity::ALWAYS,
             zone: ZONE,
             principal: b"ann".as_slice().into(),
-            client: Client::None,
+            client: RetryIdentity::None,
             command_id,
             operation: Operation::Resize {
                 key: path(lock),
@@ -151,7 +151,7 @@ mod tests {
     #[test]
     fn a_right_counts_until_no_server_can_believe_in_it() {
         let knobs = Plan::draw(Scenario::Calm, 1).host;
-        let (mut shared, mut rights) = (genesis(3, &knobs), Rights::default());
+        let (mut shared, mut rights) = (genesis(3, &knobs), RightsChecker::default());
         rights.on_applied(ClusterTime::ZERO, &shared);
         assert!(is_found(&rights, ClusterTime::ZERO, "a"));
         let rule = Rule {

@@ -3,28 +3,28 @@
 use super::Violations;
 use std::collections::BTreeMap;
 use tenure_core::base::ids::{Slot, SnapshotId};
-use tenure_core::machine::snapshot::Slice;
-use tenure_core::machine::{Form, Machine};
+use tenure_core::machine::snapshot::SnapshotSlice;
+use tenure_core::machine::{Machine, StateScope};
 
 /// The expected snapshot of each slot.
 #[derive(Debug, Default)]
-pub struct Snapshots {
+pub struct SnapshotChecker {
     /// The expected snapshots, with the hash of the state of the checkers' machine. None for a
     /// snapshot that was made late.
     due: BTreeMap<Slot, (SnapshotId, Option<u64>)>,
 }
 
-impl Snapshots {
+impl SnapshotChecker {
     /// A snapshot is due by the checkers' machine.
     pub fn on_due(&mut self, machine: &mut Machine) {
         machine.open_snapshot();
         loop {
             match machine.snapshot_slice(usize::MAX) {
-                Some(Slice::Done { id, .. }) => {
+                Some(SnapshotSlice::Done { id, .. }) => {
                     self.due.insert(id.slot, (id, Some(machine.state_hash())));
                     return;
                 }
-                Some(Slice::More | Slice::Chunk { .. }) => {}
+                Some(SnapshotSlice::More | SnapshotSlice::Chunk { .. }) => {}
                 None => return,
             }
         }
@@ -59,7 +59,7 @@ impl Snapshots {
         self.on_whole(server, id, false, errors);
         let known = self.due.get(&id.slot).and_then(|(_, hash)| *hash);
         let is_same = machine.applied() != id.slot
-            || machine.form() == Form::Witness
+            || machine.form() == StateScope::Witness
             || known.is_none_or(|known| known == machine.state_hash());
         errors.check(
             is_same,

@@ -11,14 +11,14 @@ use std::time::Duration;
 use tenure_core::base::ids::{Boot, Fence, NodeId};
 use tenure_core::base::time::ClusterTime;
 use tenure_core::protocol::answer::Grant;
-use tenure_core::protocol::command::{Command, CommandId, Life, Operation};
+use tenure_core::protocol::command::{Command, CommandId, Lifetime, Operation};
 
 /// The agreed time within which healthy servers give such a grant an end.
 const SOON: Duration = Duration::from_secs(4);
 
 /// A static claim of which no client has heard that it was granted.
 #[derive(Debug, Default)]
-struct Claim {
+struct UndeliveredClaim {
     /// The servers that proposed it.
     servers: BTreeSet<(NodeId, Boot)>,
     /// Its grant while that has no end, and when the log last answered with it.
@@ -27,16 +27,16 @@ struct Claim {
 
 /// The static claims, by the names of their holders. Simulated clients use each name once.
 #[derive(Debug, Default)]
-pub struct StaticGrants {
-    claims: BTreeMap<Bytes, Claim>,
+pub struct StaticGrantChecker {
+    claims: BTreeMap<Bytes, UndeliveredClaim>,
     unchecked: BTreeSet<Bytes>,
 }
 
-impl StaticGrants {
+impl StaticGrantChecker {
     /// A command was chosen.
     pub fn on_command(&mut self, command: &Command) {
         if let Operation::Acquire(acquire) = &command.operation
-            && acquire.life == Life::Static
+            && acquire.life == Lifetime::Static
             && !self.unchecked.contains(&acquire.holder)
         {
             let CommandId { node, boot, .. } = command.command_id;
@@ -67,7 +67,7 @@ impl StaticGrants {
 
     /// A server installed a snapshot, and so did not see the answers to its commands.
     pub fn on_installed(&mut self, node: NodeId) {
-        let proposed = |claim: &Claim| claim.servers.iter().any(|(of, _)| *of == node);
+        let proposed = |claim: &UndeliveredClaim| claim.servers.iter().any(|(of, _)| *of == node);
         let skipped = self.claims.extract_if(.., |_, claim| proposed(claim));
         self.unchecked.extend(skipped.map(|(holder, _)| holder));
     }

@@ -33,7 +33,7 @@ pub struct Chosen {
 
 /// All proposals and votes, as seen from outside.
 #[derive(Debug)]
-pub struct Votes {
+pub struct VoteChecker {
     /// The voters of each epoch: the first ones, and those in chosen stop-signs.
     epochs: BTreeMap<Epoch, Membership>,
     /// The slot of each epoch's chosen stop-sign.
@@ -49,7 +49,7 @@ pub struct Votes {
     begun: Vec<Membership>,
 }
 
-impl Votes {
+impl VoteChecker {
     /// The state before the first vote.
     pub fn new(first: Membership) -> Self {
         Self {

@@ -48,14 +48,14 @@ impl File {
 
 /// A sync in progress, with the sectors as they were when it began.
 #[derive(Clone, Debug)]
-pub struct Sync {
+pub struct PendingSync {
     file: u64,
     sectors: Vec<(usize, Vec<u8>)>,
 }
 
 /// How a crash treats unsynced data.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Fate {
+pub enum CrashMode {
     /// All unsynced data is lost.
     Lost,
     /// All unsynced data is kept.
@@ -67,7 +67,7 @@ pub enum Fate {
     Cached,
 }
 
-impl Fate {
+impl CrashMode {
     /// Whether one unsynced change survives a crash.
     fn keeps(self, rand: &mut Rand) -> bool {
         match self {
@@ -195,7 +195,7 @@ impl Disk {
     }
 
     /// Begins to sync the unsynced sectors of `bytes_max` bytes from `from` on.
-    pub fn begin_sync(&self, file: u64, from: usize, bytes_max: usize) -> Sync {
+    pub fn begin_sync(&self, file: u64, from: usize, bytes_max: usize) -> PendingSync {
         let Some(held) = self.files.get(&file) else {
             panic!("a host syncs only files that it made");
         };
@@ -206,11 +206,11 @@ impl Disk {
             .range(from / ATOM_BYTES..last)
             .map(copy)
             .collect();
-        Sync { file, sectors }
+        PendingSync { file, sectors }
     }
 
     /// Completes a sync: its sectors are durable.
-    pub fn end_sync(&mut self, sync: &Sync) {
+    pub fn end_sync(&mut self, sync: &PendingSync) {
         let Some(file) = self.files.get_mut(&sync.file) else {
             return;
         };
@@ -224,8 +224,8 @@ impl Disk {
     }
 
     /// The process dies, or the power fails. `fate` says what happens to unsynced data.
-    pub fn crash(&mut self, fate: Fate, rand: &mut Rand, marks: &mut Marks) {
-        if fate == Fate::Cached {
+    pub fn crash(&mut self, fate: CrashMode, rand: &mut Rand, marks: &mut Marks) {
+        if fate == CrashMode::Cached {
             let is_dirty = self.files.values().any(|file| !file.dirty.is_empty());
             marks.sometimes(is_dirty, Mark::OnlyCached);
             let folder = &self.snapshots;
@@ -282,7 +282,11 @@ mod tests {
         let mut disk = written();
         let sync = disk.begin_sync(1, 0, ATOM_BYTES);
         disk.end_sync(&sync);
-        disk.crash(Fate::Lost, &mut Rand::stream(1, "t"), &mut Marks::default());
+        disk.crash(
+            CrashMode::Lost,
+            &mut Rand::stream(1, "t"),
+            &mut Marks::default(),
+        );
         assert!(disk.holds(1, 0, &[7; ATOM_BYTES]));
         assert!(disk.holds(1, ATOM_BYTES, &[0; ATOM_BYTES]));
     }
@@ -295,7 +299,7 @@ mod tests {
         let file = disk.create_unnamed();
         disk.append(file, &[7; 3]);
         disk.snapshots.name(id, file);
-        disk.crash(Fate::Lost, &mut rand, &mut marks);
+        disk.crash(CrashMode::Lost, &mut rand, &mut marks);
         assert!(disk.snapshots.names().is_empty() && disk.read(file).is_empty());
 
         let file = disk.create_unnamed();
@@ -305,7 +309,7 @@ mod tests {
         disk.snapshots.name(id, file);
         let sync = disk.snapshots.begin_sync();
         disk.snapshots.end_sync(&sync);
-        disk.crash(Fate::Lost, &mut rand, &mut marks);
+        disk.crash(CrashMode::Lost, &mut rand, &mut marks);
         assert_eq!(disk.snapshots.image(id), Some(file));
         assert_eq!(disk.read(file), [7; 3]);
     }
@@ -315,7 +319,11 @@ mod tests {
         let mut disk = written();
         disk.remove(1);
         assert!(disk.read(1).is_empty());
-        disk.crash(Fate::Lost, &mut Rand::stream(1, "t"), &mut Marks::default());
+        disk.crash(
+            CrashMode::Lost,
+            &mut Rand::stream(1, "t"),
+            &mut Marks::default(),
+        );
         assert!(!disk.read(1).is_empty());
     }
 
@@ -326,7 +334,11 @@ mod tests {
         disk.write(1, 0, &[9; ATOM_BYTES]);
         disk.end_sync(&sync);
         assert!(disk.holds(1, 0, &[7; 2 * ATOM_BYTES]));
-        disk.crash(Fate::Kept, &mut Rand::stream(1, "t"), &mut Marks::default());
+        disk.crash(
+            CrashMode::Kept,
+            &mut Rand::stream(1, "t"),
+            &mut Marks::default(),
+        );
         assert!(disk.holds(1, 0, &[9; ATOM_BYTES]));
     }
 }

@@ -9,7 +9,7 @@ use crate::Nanos;
 use crate::rand::Rand;
 use crate::run::coverage::{Mark, Marks};
 use link::Link;
-pub use link::Loss;
+pub use link::LostMessageKind;
 use serde::{Deserialize, Serialize};
 use tenure_core::base::ids::Boot;
 use tenure_core::replica::message::Message;
@@ -166,7 +166,7 @@ impl Net {
     }
 
     /// Drops one kind of message in one direction.
-    pub fn lose(&mut self, from: usize, to: usize, loss: Option<Loss>) {
+    pub fn lose(&mut self, from: usize, to: usize, loss: Option<LostMessageKind>) {
         self.link(from, to).loss = loss;
     }
 
@@ -334,7 +334,8 @@ fn entry_bytes(message: &Message) -> usize {
             entries.iter().map(|entry| entry.bytes().len()).sum()
         }
         Message::Promise { reports, .. } => {
-            let bytes = |report: &tenure_core::replica::message::Report| report.entry.bytes().len();
+            let bytes =
+                |report: &tenure_core::replica::message::AcceptedReport| report.entry.bytes().len();
             reports.iter().map(bytes).sum()
         }
         Message::Forward { proposals } => proposals

@@ -1,6 +1,6 @@
 //! Builds mutants and hunts them.
 
-use super::weave::{CHOICE, CHOOSE, Loom, MAIN};
+use super::weave::{CHOICE, CHOOSE, MAIN, MutantSchema};
 use super::{Mutant, Verdict, root};
 use std::collections::BTreeSet;
 use std::fs;
@@ -13,7 +13,7 @@ const SIGXCPU: i32 = 24;
 const SIGKILL: i32 = 9;
 
 /// A copy of the source tree, and what is built from it.
-pub(super) struct Workshop {
+pub(super) struct MutantRunner {
     pub(super) home: PathBuf,
     tree: PathBuf,
     optimizes: bool,
@@ -56,7 +56,7 @@ fn keep_only(folder: &Path, known: &BTreeSet<PathBuf>) -> Result<(), String> {
     Ok(())
 }
 
-impl Workshop {
+impl MutantRunner {
     pub(super) fn new(optimizes: bool) -> Result<Self, String> {
         let home = root().join("target/mutants");
         let tree = home.join("tree");
@@ -101,7 +101,7 @@ impl Workshop {
 
     /// Puts as many mutants as possible into one build, and returns their names.
     pub(super) fn weave(&self, mutants: &[Mutant]) -> Result<BTreeSet<String>, String> {
-        let (mut loom, mut woven) = (Loom::default(), BTreeSet::new());
+        let (mut loom, mut woven) = (MutantSchema::default(), BTreeSet::new());
         self.copy_tree()?;
         for mutant in mutants {
             let files = mutant.text.lines();

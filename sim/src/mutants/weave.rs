@@ -122,12 +122,12 @@ type Bodies = BTreeMap<u64, String>;
 
 /// The collected patches of all files.
 #[derive(Debug, Default)]
-pub(super) struct Loom {
+pub(super) struct MutantSchema {
     /// The alternative bodies of each file, by the index of the function in the file.
     files: BTreeMap<String, BTreeMap<usize, Bodies>>,
 }
 
-impl Loom {
+impl MutantSchema {
     /// Takes the changes of mutant `number`: file name, text before, text after. Returns false, and
     /// takes nothing, if the mutant changes more than function bodies.
     pub(super) fn take(&mut self, number: u64, changed: &[(String, String, String)]) -> bool {

@@ -4,14 +4,14 @@
 
 /// The two kinds of marks.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Kind {
+pub enum MarkKind {
     /// A fault that the simulated world caused.
     Fault,
     /// A case that should occur sometimes under a useful load.
     Case,
 }
 
-impl Kind {
+impl MarkKind {
     /// The heading of this kind in a report.
     pub const fn title(self) -> &'static str {
         match self {
@@ -37,8 +37,8 @@ macro_rules! marks {
             }
 
             /// Whether the mark is a fault or a case.
-            pub const fn kind(self) -> Kind {
-                match self { $(Self::$name => Kind::$kind),* }
+            pub const fn kind(self) -> MarkKind {
+                match self { $(Self::$name => MarkKind::$kind),* }
             }
         }
     };

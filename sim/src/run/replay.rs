@@ -1,14 +1,14 @@
 //! A run in a file: the seed, the drawn plan with its lists, and the violated property. The format
 //! is TOML, like the configuration of servers, and can be edited by hand.
 
-use crate::run::report::{Ran, run_plan};
-use crate::run::trace::Print;
+use crate::run::report::{RunResult, run_plan};
+use crate::run::trace::Verbosity;
 use crate::scenario::{Plan, Scenario};
 use serde::{Deserialize, Serialize};
 
 /// A run with all its options.
 #[derive(Clone, Debug, Deserialize, Serialize)]
-pub struct Case {
+pub struct RunCase {
     /// The property that the run violates, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub law: Option<String>,
@@ -19,7 +19,7 @@ pub struct Case {
     pub plan: Plan,
 }
 
-impl Case {
+impl RunCase {
     /// The run that `seed` draws for this scenario.
     pub fn draw(scenario: Scenario, seed: u64) -> Self {
         let plan = Plan::draw(scenario, seed);
@@ -31,7 +31,7 @@ impl Case {
     }
 
     /// Runs the case.
-    pub fn run(&self, print: Print) -> Ran {
+    pub fn run(&self, print: Verbosity) -> RunResult {
         run_plan(self.plan.clone(), self.seed, print)
     }
 

@@ -1,8 +1,8 @@
 //! Runs seeds and reports the results: a command to repeat each failure, and one line of JSON.
 
 use crate::Nanos;
-use crate::run::coverage::{Kind, Mark, Marks};
-use crate::run::trace::{Print, Trace};
+use crate::run::coverage::{Mark, MarkKind, Marks};
+use crate::run::trace::{Trace, Verbosity};
 use crate::scenario::{Plan, Scenario};
 use crate::world::{Outcome, World};
 use rustix::time::{ClockId, clock_gettime};
@@ -20,9 +20,9 @@ const MARKS_A_LINE: usize = 3;
 const REPEAT_EVERY: u64 = 100;
 
 /// The violation if two runs of one seed differ.
-fn differs(one: &Ran, other: &Ran) -> Option<Broken> {
+fn differs(one: &RunResult, other: &RunResult) -> Option<RunViolation> {
     let (one, other) = (one.trace_hash, other.trace_hash);
-    (one != other).then(|| Broken {
+    (one != other).then(|| RunViolation {
         law: "a seed runs the same way twice".to_owned(),
         text: format!("a seed runs the same way twice: {one:016x} and {other:016x}"),
         at: None,
@@ -93,7 +93,7 @@ pub fn take_panic() -> Option<String> {
 
 /// A violated property.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Broken {
+pub struct RunViolation {
     /// The fixed name of the property.
     pub law: String,
     /// A description of what happened.
@@ -105,7 +105,7 @@ pub struct Broken {
 /// The property that every panic violates.
 const ASSERTION: &str = "assertion";
 
-impl Broken {
+impl RunViolation {
     /// Whether both are probably the same bug: the property is the same, and for panics also the
     /// place in the source.
     pub fn is_like(&self, other: &Self) -> bool {
@@ -116,26 +116,26 @@ impl Broken {
 
 /// The result of one run.
 #[derive(Debug)]
-pub struct Ran {
+pub struct RunResult {
     /// What the run counted; none after a panic.
     pub outcome: Option<Outcome>,
     /// The first violated property.
-    pub broken: Option<Broken>,
+    pub broken: Option<RunViolation>,
     /// A hash of everything that happened.
     pub trace_hash: u64,
 }
 
 /// Runs one plan. A panic counts as a violation.
-pub fn run_plan(plan: Plan, seed: u64, print: Print) -> Ran {
+pub fn run_plan(plan: Plan, seed: u64, print: Verbosity) -> RunResult {
     let run = || World::new(plan, seed, Trace::new(print)).run();
     match catch_unwind(AssertUnwindSafe(run)) {
         Ok(outcome) => {
-            let broken = outcome.violation.as_ref().map(|found| Broken {
+            let broken = outcome.violation.as_ref().map(|found| RunViolation {
                 law: found.law.to_owned(),
                 text: found.to_string(),
                 at: Some(found.at),
             });
-            Ran {
+            RunResult {
                 broken,
                 trace_hash: outcome.trace_hash,
                 outcome: Some(outcome),
@@ -143,10 +143,10 @@ pub fn run_plan(plan: Plan, seed: u64, print: Print) -> Ran {
         }
         Err(_) => {
             let text = take_panic().unwrap_or_default();
-            Ran {
+            RunResult {
                 outcome: None,
                 trace_hash: hash64_after(seed, text.as_bytes()),
-                broken: Some(Broken {
+                broken: Some(RunViolation {
                     law: ASSERTION.to_owned(),
                     text,
                     at: None,
@@ -158,13 +158,13 @@ pub fn run_plan(plan: Plan, seed: u64, print: Print) -> Ran {
 
 impl Totals {
     /// Runs one seed and adds its result. Returns the failure, if there was one.
-    pub fn run(&mut self, scenario: Scenario, seed: u64, print: Print) -> Option<&Failure> {
+    pub fn run(&mut self, scenario: Scenario, seed: u64, print: Verbosity) -> Option<&Failure> {
         let mut ran = run_plan(Plan::draw(scenario, seed), seed, print);
         if seed.is_multiple_of(REPEAT_EVERY) && ran.broken.is_none() {
-            let again = run_plan(Plan::draw(scenario, seed), seed, Print::No);
+            let again = run_plan(Plan::draw(scenario, seed), seed, Verbosity::No);
             ran.broken = differs(&ran, &again);
         }
-        let Broken { law, text, .. } = self.add(ran)?;
+        let RunViolation { law, text, .. } = self.add(ran)?;
         self.failures.push(Failure {
             seed,
             scenario,
@@ -175,7 +175,7 @@ impl Totals {
     }
 
     /// Adds the result of one run, and returns its violation.
-    pub fn add(&mut self, ran: Ran) -> Option<Broken> {
+    pub fn add(&mut self, ran: RunResult) -> Option<RunViolation> {
         self.seeds += 1;
         if let Some(outcome) = ran.outcome {
             self.acked += outcome.acked;
@@ -200,7 +200,7 @@ impl Totals {
     /// How often each mark was hit, a few on a line.
     pub fn marks_report(&self) -> String {
         let mut report = String::new();
-        for kind in [Kind::Fault, Kind::Case] {
+        for kind in [MarkKind::Fault, MarkKind::Case] {
             push(&mut report, format_args!("{}\n", kind.title()));
             let hit = |mark: &&Mark| mark.kind() == kind && self.marks.count(**mark) > 0;
             let hit: Vec<&Mark> = Mark::ALL.iter().filter(hit).collect();
@@ -223,7 +223,7 @@ impl Totals {
         report
     }
 
-    fn json_of(&self, kind: Kind) -> String {
+    fn json_of(&self, kind: MarkKind) -> String {
         let marks = Mark::ALL.iter().filter(|mark| mark.kind() == kind);
         let field = |mark: &Mark| format!("\"{}\":{}", mark.name(), self.marks.count(*mark));
         marks.map(field).collect::<Vec<_>>().join(",")
@@ -239,8 +239,8 @@ impl Totals {
             cpu.as_secs_f64(),
             self.sim as f64 / 1e9,
             self.events,
-            self.json_of(Kind::Fault),
-            self.json_of(Kind::Case),
+            self.json_of(MarkKind::Fault),
+            self.json_of(MarkKind::Case),
             never.join(","),
             self.elections,
             self.trace_hash,

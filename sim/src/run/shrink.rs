@@ -4,28 +4,28 @@
 //! moment, so an item can be removed without changing another one. The lists are reduced by delta
 //! debugging (Zeller and Hildebrandt, Simplifying and Isolating Failure-Inducing Input, 2002).
 
-use crate::run::replay::Case;
-use crate::run::report::Broken;
-use crate::run::trace::Print;
-use crate::scenario::{Plan, PlannedFault, TinyLimits, Wishes};
+use crate::run::replay::RunCase;
+use crate::run::report::RunViolation;
+use crate::run::trace::Verbosity;
+use crate::scenario::{DecisionSchedule, Plan, PlannedFault, TinyLimits};
 use std::time::{Duration, Instant};
 
 /// The result of a reduction.
 #[derive(Debug)]
-pub struct Shrunk {
+pub struct ShrinkResult {
     /// The smallest run found.
-    pub case: Case,
+    pub case: RunCase,
     /// The violation in that run.
-    pub broken: Broken,
+    pub broken: RunViolation,
     /// The number of runs that the reduction needed.
     pub runs: u64,
 }
 
 /// Removes an option from a plan.
-type Simpler = fn(&mut Plan);
+type Simplification = fn(&mut Plan);
 
 /// The removable options, from the largest effect to the smallest.
-const SIMPLER: &[Simpler] = &[
+const SIMPLER: &[Simplification] = &[
     |plan| plan.net.codec = false,
     |plan| plan.net.drop_ppm = 0,
     |plan| plan.net.duplicate_ppm = 0,
@@ -63,17 +63,17 @@ const SIMPLER: &[Simpler] = &[
     |plan| plan.host.limits = TinyLimits::default(),
 ];
 
-struct Search {
-    best: Case,
-    broken: Broken,
+struct Shrinker {
+    best: RunCase,
+    broken: RunViolation,
     runs: u64,
     until: Instant,
 }
 
 /// The smallest run with the same violation as `case`; none if `case` has no violation.
-pub fn shrink(case: Case, time: Duration) -> Option<Shrunk> {
-    let broken = case.run(Print::No).broken?;
-    let mut search = Search {
+pub fn shrink(case: RunCase, time: Duration) -> Option<ShrinkResult> {
+    let broken = case.run(Verbosity::No).broken?;
+    let mut search = Shrinker {
         best: case,
         broken,
         runs: 1,
@@ -92,21 +92,21 @@ pub fn shrink(case: Case, time: Duration) -> Option<Shrunk> {
             break;
         }
     }
-    let Search {
+    let Shrinker {
         mut best,
         broken,
         runs,
         ..
     } = search;
     best.law = Some(broken.law.clone());
-    Some(Shrunk {
+    Some(ShrinkResult {
         case: best,
         broken,
         runs,
     })
 }
 
-impl Search {
+impl Shrinker {
     fn is_over(&self) -> bool {
         Instant::now() >= self.until
     }
@@ -128,7 +128,7 @@ impl Search {
             return false;
         }
         self.runs += 1;
-        match case.run(Print::No).broken {
+        match case.run(Verbosity::No).broken {
             Some(broken) if broken.is_like(&self.broken) => {
                 self.best = case;
                 self.broken = broken;
@@ -166,7 +166,7 @@ impl Search {
         all.sort_unstable_by_key(|(client, at)| (*at, *client));
         ddmin(all, |left: &[(usize, u64)]| {
             self.attempt(|plan| {
-                plan.wishes = vec![Wishes::default(); plan.wishes.len()];
+                plan.wishes = vec![DecisionSchedule::default(); plan.wishes.len()];
                 for (client, at) in left {
                     plan.wishes[*client].0.push(*at);
                 }

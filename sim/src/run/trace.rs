@@ -8,7 +8,7 @@ use tenure_core::node::output::Output;
 
 /// What a run prints.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub enum Print {
+pub enum Verbosity {
     /// Nothing. Only the hash is computed.
     #[default]
     No,
@@ -21,18 +21,18 @@ pub enum Print {
 /// The trace of a run: its printed events, and a hash.
 #[derive(Debug, Default)]
 pub struct Trace {
-    print: Print,
+    print: Verbosity,
     hash: u64,
 }
 
 impl Trace {
     /// A trace that is printed, or only hashed.
-    pub const fn new(print: Print) -> Self {
+    pub const fn new(print: Verbosity) -> Self {
         Self { print, hash: 0 }
     }
 
     /// What the run prints.
-    pub const fn print(&self) -> Print {
+    pub const fn print(&self) -> Verbosity {
         self.print
     }
 
@@ -45,7 +45,7 @@ impl Trace {
 
     /// Prints an event at a server.
     pub fn event(&self, now: Nanos, server: &Server, event: &str) {
-        if self.print != Print::No {
+        if self.print != Verbosity::No {
             println!("{}", line(now, server, event));
         }
     }
@@ -53,9 +53,9 @@ impl Trace {
     /// Prints an output of a server.
     pub fn output(&self, now: Nanos, server: &Server, output: &Output) {
         let text = match self.print {
-            Print::No => None,
-            Print::All => Some(format!("{output:?}")),
-            Print::Words => words(output),
+            Verbosity::No => None,
+            Verbosity::All => Some(format!("{output:?}")),
+            Verbosity::Words => words(output),
         };
         if let Some(text) = text {
             println!("{}", line(now, server, &text));

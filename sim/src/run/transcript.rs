@@ -124,7 +124,7 @@ pub fn said(message: &Message) -> Option<String> {
         ..
     } = message
     {
-        let report = |report: &tenure_core::replica::message::Report| {
+        let report = |report: &tenure_core::replica::message::AcceptedReport| {
             format!("{}@{} {}", report.slot, report.ballot, what(&report.entry))
         };
         let reports: Vec<String> = reports.iter().map(report).collect();

@@ -9,7 +9,7 @@ use crate::scenario::{MS, SECOND};
 
 /// A pattern of connections between servers, or one fault of the leader, that lasts for a while.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Graph {
+pub enum FailurePattern {
     /// All servers are connected.
     Whole,
     /// Two servers are disconnected from each other, and connected to all others (Cloudflare,
@@ -64,7 +64,7 @@ pub enum Graph {
     SiteLost,
 }
 
-impl Graph {
+impl FailurePattern {
     const ALL: &[Self] = &[
         Self::Whole,
         Self::Triangle,
@@ -128,7 +128,7 @@ impl Graph {
         }
     }
 
-    const fn facts(self) -> Facts {
+    const fn facts(self) -> PatternProperties {
         match self {
             Self::Whole
             | Self::Triangle
@@ -140,15 +140,17 @@ impl Graph {
             | Self::Flapping
             | Self::Swizzle
             | Self::Unelected
-            | Self::Shunned => Facts::of_links(3, 1_500 * MS),
-            Self::QuorumLoss | Self::Constrained | Self::Howard => Facts::of_links(5, 1_500 * MS),
-            Self::SiteLost => Facts::of_links(3, SECOND),
-            Self::Killed | Self::Asked => Facts::of_the_leader(300 * MS),
-            Self::Stopped | Self::CutOff | Self::LowSpace | Self::HungDisk => {
-                Facts::of_the_leader(SECOND)
+            | Self::Shunned => PatternProperties::of_links(3, 1_500 * MS),
+            Self::QuorumLoss | Self::Constrained | Self::Howard => {
+                PatternProperties::of_links(5, 1_500 * MS)
             }
-            Self::BlackHole => Facts::of_the_leader(4 * SECOND),
-            Self::SlowDisk => Facts::of_the_leader(8 * SECOND),
+            Self::SiteLost => PatternProperties::of_links(3, SECOND),
+            Self::Killed | Self::Asked => PatternProperties::of_the_leader(300 * MS),
+            Self::Stopped | Self::CutOff | Self::LowSpace | Self::HungDisk => {
+                PatternProperties::of_the_leader(SECOND)
+            }
+            Self::BlackHole => PatternProperties::of_the_leader(4 * SECOND),
+            Self::SlowDisk => PatternProperties::of_the_leader(8 * SECOND),
         }
     }
 
@@ -163,15 +165,14 @@ impl Graph {
     }
 }
 
-/// The properties of a pattern.
 #[derive(Clone, Copy, Debug)]
-struct Facts {
+struct PatternProperties {
     servers_min: usize,
     bound: Nanos,
     moves_the_leader: bool,
 }
 
-impl Facts {
+impl PatternProperties {
     /// A pattern of connections, in which the leader may stay the same.
     const fn of_links(servers_min: usize, bound: Nanos) -> Self {
         Self {

@@ -19,9 +19,9 @@ pub struct PlannedFault {
 
 /// The moments at which a client decides what to do next. What it does depends on its state.
 #[derive(Clone, Default, Deserialize, Eq, PartialEq, Serialize)]
-pub struct Wishes(pub Vec<Nanos>);
+pub struct DecisionSchedule(pub Vec<Nanos>);
 
-impl std::fmt::Debug for Wishes {
+impl std::fmt::Debug for DecisionSchedule {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{} wishes", self.0.len())
     }
@@ -48,7 +48,7 @@ impl Plan {
                 wishes.push(at);
                 at += 1 + rand.exponential(self.load.think);
             }
-            Wishes(wishes)
+            DecisionSchedule(wishes)
         };
         self.wishes = (0..self.load.clients).map(wishes).collect();
     }

@@ -5,7 +5,7 @@ use super::{Fault, MS, Plan, SECOND};
 use crate::rand::Rand;
 use serde::{Deserialize, Serialize};
 use tenure_core::machine;
-use tenure_core::node::{Budget, Limits, Window};
+use tenure_core::node::{CatchUpBudget, LogWindow, NodeLimits};
 
 /// The limits for snapshots and catching up.
 #[derive(Clone, Copy, Debug, Deserialize, Serialize)]
@@ -40,23 +40,23 @@ impl SnapshotKnobs {
     }
 
     /// The limits of a server with these options.
-    pub(super) fn limits(&self) -> Limits {
-        Limits {
+    pub(super) fn limits(&self) -> NodeLimits {
+        NodeLimits {
             machine: machine::Limits {
                 snapshot_bytes: self.bytes,
                 snapshot_entry_bytes_min: 0,
                 snapshot_chunk_bytes: self.chunk_bytes,
                 ..machine::Limits::default()
             },
-            window: Window {
+            window: LogWindow {
                 slots_max: self.window_slots,
-                ..Window::default()
+                ..LogWindow::default()
             },
-            budget: Budget {
+            budget: CatchUpBudget {
                 bytes_per_second: self.budget,
                 bytes_max: self.budget_max,
             },
-            ..Limits::default()
+            ..NodeLimits::default()
         }
     }
 }

@@ -8,7 +8,7 @@ use super::{HostKnobs, MS, Plan, SECOND};
 use crate::rand::Rand;
 use serde::{Deserialize, Serialize};
 use tenure_core::machine;
-use tenure_core::node::{Bounds, Limits, Queues};
+use tenure_core::node::{NodeLimits, QueueLimits, ReplicaBounds};
 
 /// The limits that a seed made tiny. The others are those of the core.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
@@ -130,7 +130,7 @@ impl Plan {
 
 impl HostKnobs {
     /// The limits of a server, which are the same for all servers.
-    pub fn limits(&self) -> Limits {
+    pub fn limits(&self) -> NodeLimits {
         let mut limits = self.snapshots.limits();
         let tiny = &self.limits;
         let machine = limits.machine;
@@ -149,7 +149,7 @@ impl HostKnobs {
             ..machine
         };
         let bounds = limits.bounds;
-        limits.bounds = Bounds {
+        limits.bounds = ReplicaBounds {
             open_slots: tiny.open_slots.unwrap_or(bounds.open_slots),
             open_bytes: tiny.open_bytes.unwrap_or(bounds.open_bytes),
             proposals: tiny.proposals.unwrap_or(bounds.proposals),
@@ -163,7 +163,7 @@ impl HostKnobs {
                 .map_or(bounds.streak_to_defer, |_| 1),
         };
         let queues = limits.queues;
-        limits.queues = Queues {
+        limits.queues = QueueLimits {
             watches: tiny.watches.unwrap_or(queues.watches),
             commands: tiny.commands.unwrap_or(queues.commands),
             waiters: tiny.waiters.unwrap_or(queues.waiters),

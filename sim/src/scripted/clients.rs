@@ -1,19 +1,19 @@
 //! Requests in scripts: clients ask for the lock of the page, and an operator asks for other
 //! members.
 
-use super::Stage;
+use super::ScriptedCluster;
 use crate::server::{member, node_id};
 use crate::workload::operator;
 use bytes::Bytes;
 use tenure_core::base::hash::hash64;
 use tenure_core::base::ids::{RequestId, Tag, TraceId, ZoneId};
 use tenure_core::config::{Change, Principal};
-use tenure_core::node::input::{Ask, Input, Query, Request, Timing};
-use tenure_core::protocol::command::{Acquire, Client, Life as Term, Mode};
+use tenure_core::node::input::{ClientRequest, Input, Query, Request, RequestTiming};
+use tenure_core::protocol::command::{Acquire, Lifetime as Term, Mode, RetryIdentity};
 use tenure_core::protocol::key::Key;
-use tenure_core::protocol::lock_set::Parts;
+use tenure_core::protocol::lock_set::LockSet;
 
-impl Stage {
+impl ScriptedCluster {
     /// The connection of the client with this name, which stays the same.
     fn client(&mut self, name: &str) -> u64 {
         let known = self.clients.iter().position(|other| other == name);
@@ -37,16 +37,16 @@ impl Stage {
             zone: ZoneId::new(0),
             principal: Principal::Local,
             on_behalf_of: None,
-            client: Client::Key(self.request_id(conn)),
+            client: RetryIdentity::Key(self.request_id(conn)),
             trace: TraceId::default(),
             from: None,
             claimant: None,
-            timing: Timing::default(),
-            ask: Ask::Acquire(Acquire {
+            timing: RequestTiming::default(),
+            ask: ClientRequest::Acquire(Acquire {
                 wait_ms,
                 holder: Bytes::copy_from_slice(client.as_bytes()),
                 ..Acquire::of(
-                    Parts::one(self.key(), Mode::Exclusive),
+                    LockSet::one(self.key(), Mode::Exclusive),
                     Term::Lease { ttl_ms },
                 )
             }),
@@ -71,12 +71,12 @@ impl Stage {
             zone: ZoneId::new(0),
             principal: Principal::Local,
             on_behalf_of: None,
-            client: Client::None,
+            client: RetryIdentity::None,
             trace: TraceId::default(),
             from: None,
             claimant: None,
-            timing: Timing::default(),
-            ask: Ask::Read(query),
+            timing: RequestTiming::default(),
+            ask: ClientRequest::Read(query),
         };
         let tag = Tag { conn, request: 2 };
         self.hand(number - 1, Input::request(tag, request));

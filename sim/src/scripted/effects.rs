@@ -1,14 +1,14 @@
 //! Carries out the outputs of servers: delivers messages, and stores data.
 
-use super::{InTransit, Stage, WORDS_MAX};
+use super::{InTransit, ScriptedCluster, WORDS_MAX};
 use crate::run::transcript::{said, words};
-use crate::server::{Life, index_of, node_id};
+use crate::server::{ServerState, index_of, node_id};
 use tenure_core::node::input::Input;
 use tenure_core::node::output::{Output, Reply};
 use tenure_core::protocol::answer::Answer;
 use tenure_core::replica::message::Message;
 
-impl Stage {
+impl ScriptedCluster {
     pub(super) fn hand(&mut self, index: usize, input: Input) {
         if let Some(process) = self.servers[index].process() {
             process.inbox.push_back(input);
@@ -176,7 +176,7 @@ impl Stage {
 
     /// The server stops, and does not restart by itself.
     fn stop(&mut self, index: usize) {
-        self.servers[index].life = Life::Down;
+        self.servers[index].life = ServerState::Down;
         self.servers[index].start += 1;
         self.disks[index].clear();
     }

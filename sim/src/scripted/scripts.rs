@@ -4,15 +4,15 @@
 
 mod regressions;
 
-use crate::hardware::disk::Fate;
+use crate::hardware::disk::CrashMode;
 use crate::scenario::HostKnobs;
-use crate::scripted::Stage;
+use crate::scripted::ScriptedCluster;
 use std::fs;
 use std::path::{Path, PathBuf};
 
 /// A page: its name, which is also the name of its file, and its script.
 #[derive(Clone, Copy, Debug)]
-pub struct Page {
+pub struct Script {
     /// The number and title of the page.
     pub name: &'static str,
     servers: usize,
@@ -20,20 +20,20 @@ pub struct Page {
     joining: usize,
     /// Sets the options of this page's servers: disk space, limits, snapshots.
     differ: fn(&mut HostKnobs),
-    script: fn(&mut Stage),
+    script: fn(&mut ScriptedCluster),
 }
 
-impl Page {
+impl Script {
     /// Runs the script and returns its transcript.
     pub fn play(&self) -> String {
-        let mut stage = Stage::new(self.servers, self.joining, self.differ);
+        let mut stage = ScriptedCluster::new(self.servers, self.joining, self.differ);
         (self.script)(&mut stage);
         stage.transcript()
     }
 }
 
 /// All pages about Multi-Paxos, in order.
-pub const PAGES: &[Page] = &[
+pub const PAGES: &[Script] = &[
     page("0001-lost-promise", 3, lost_promise),
     page("0002-duelling-candidates", 3, duelling_candidates),
     page("0003-hole-in-the-log", 3, hole_in_the_log),
@@ -48,10 +48,10 @@ pub const PAGES: &[Page] = &[
 ];
 
 /// The pages about fixed bugs, in the order in which the bugs were found.
-pub const BUGS: &[Page] = regressions::PAGES;
+pub const BUGS: &[Script] = regressions::PAGES;
 
-const fn page(name: &'static str, servers: usize, script: fn(&mut Stage)) -> Page {
-    Page {
+const fn page(name: &'static str, servers: usize, script: fn(&mut ScriptedCluster)) -> Script {
+    Script {
         name,
         servers,
         joining: 0,
@@ -61,27 +61,27 @@ const fn page(name: &'static str, servers: usize, script: fn(&mut Stage)) -> Pag
 }
 
 /// A page on which servers make snapshots and discard the log below them.
-const fn forgetful(page: Page) -> Page {
+const fn forgetful(page: Script) -> Script {
     let differ = |knobs: &mut HostKnobs| {
         knobs.snapshots.bytes = 2_000;
         knobs.snapshots.window_slots = 2;
         knobs.segment_bytes = 16 << 10;
     };
-    Page { differ, ..page }
+    Script { differ, ..page }
 }
 
 /// A page on which a leader may have only one open slot.
-const fn narrow(page: Page) -> Page {
+const fn narrow(page: Script) -> Script {
     let differ = |knobs: &mut HostKnobs| knobs.limits.open_slots = Some(1);
-    Page { differ, ..page }
+    Script { differ, ..page }
 }
 
 /// A page on which `joining` servers are added.
-const fn growing(page: Page, joining: usize) -> Page {
-    Page { joining, ..page }
+const fn growing(page: Script, joining: usize) -> Script {
+    Script { joining, ..page }
 }
 
-fn lost_promise(s: &mut Stage) {
+fn lost_promise(s: &mut ScriptedCluster) {
     s.elect();
     s.say(
         "Lost promise. A promise binds as soon as it is on disk, even if no candidate receives it.",
@@ -93,7 +93,7 @@ fn lost_promise(s: &mut Stage) {
     s.lose(3, 2, "promise");
     s.pass(210);
     s.say("Server 3 restarts, and is now connected to 1 instead of 2. It keeps a promise that no other server knows.");
-    s.crash(3, Fate::Lost);
+    s.crash(3, CrashMode::Lost);
     s.mend();
     s.isolate(2);
     s.power_on(3);
@@ -106,12 +106,12 @@ fn lost_promise(s: &mut Stage) {
     s.pass(300);
 }
 
-fn duelling_candidates(s: &mut Stage) {
+fn duelling_candidates(s: &mut ScriptedCluster) {
     s.elect();
     s.say(
         "Duelling candidates. Server 1 dies, and the proposals of 2 and 3 to each other are lost.",
     );
-    s.crash(1, Fate::Kept);
+    s.crash(1, CrashMode::Kept);
     s.lose(2, 3, "accept");
     s.lose(3, 2, "accept");
     s.pass(3_000);
@@ -120,7 +120,7 @@ fn duelling_candidates(s: &mut Stage) {
     s.elect();
 }
 
-fn hole_in_the_log(s: &mut Stage) {
+fn hole_in_the_log(s: &mut ScriptedCluster) {
     s.elect();
     s.say("Hole in the log. The accept of one slot is lost on its way to 3, the next one arrives.");
     s.lose(1, 3, "accept");
@@ -131,16 +131,16 @@ fn hole_in_the_log(s: &mut Stage) {
     s.pass(200);
 }
 
-fn half_a_quorum(s: &mut Stage) {
+fn half_a_quorum(s: &mut ScriptedCluster) {
     for follower in 3..=5 {
         s.lose(1, follower, "accept");
     }
     s.acquire("ann", 1, 5_000, 0);
-    s.crash(1, Fate::Kept);
+    s.crash(1, CrashMode::Kept);
     s.mend();
 }
 
-fn half_a_quorum_found(s: &mut Stage) {
+fn half_a_quorum_found(s: &mut ScriptedCluster) {
     s.elect();
     s.say("Half a quorum. Ann's command reaches 1 and 2 of five servers, and 1 dies.");
     half_a_quorum(s);
@@ -148,7 +148,7 @@ fn half_a_quorum_found(s: &mut Stage) {
     s.elect();
 }
 
-fn half_a_quorum_missed(s: &mut Stage) {
+fn half_a_quorum_missed(s: &mut ScriptedCluster) {
     s.elect();
     s.say("Half a quorum, missed. Ann's command reaches 1 and 2 of five servers, 1 dies, and 2 is disconnected.");
     half_a_quorum(s);
@@ -160,19 +160,19 @@ fn half_a_quorum_missed(s: &mut Stage) {
     s.pass(400);
 }
 
-fn torn_tail(s: &mut Stage) {
+fn torn_tail(s: &mut ScriptedCluster) {
     s.elect();
     s.say("Torn tail. The power of 3 goes while a group of several sectors is on its way to its disk.");
     s.lock("long/".to_owned() + &"name".repeat(250));
     s.slow_disk(3);
     s.acquire("ann", 1, 5_000, 0);
-    s.crash(3, Fate::Mixed);
+    s.crash(3, CrashMode::Mixed);
     s.say("It had not acknowledged the group, so it may drop it. It gets the entry again.");
     s.power_on(3);
     s.pass(400);
 }
 
-fn late_write(s: &mut Stage) {
+fn late_write(s: &mut ScriptedCluster) {
     s.elect();
     s.say("Late write, fenced off. Ann gets the lock, writes, and sleeps; bob waits in the queue.");
     s.acquire("ann", 1, 600, 0);
@@ -187,9 +187,9 @@ fn late_write(s: &mut Stage) {
     s.write("ann");
 }
 
-fn cold_follower(s: &mut Stage) {
+fn cold_follower(s: &mut ScriptedCluster) {
     s.elect();
-    s.crash(3, Fate::Kept);
+    s.crash(3, CrashMode::Kept);
     for number in 1..=60 {
         s.lock(format!("work/{number}"));
         s.acquire("ann", 1, 60_000, 0);
@@ -208,19 +208,19 @@ fn cold_follower(s: &mut Stage) {
     s.let_go(3, 2);
     s.pass(200);
     s.say("Server 3 votes again: together with the leader it is a quorum.");
-    s.crash(2, Fate::Kept);
+    s.crash(2, CrashMode::Kept);
     s.lock("carols/lock".to_owned());
     s.acquire("carol", 3, 60_000, 0);
     s.pass(50);
 }
 
-fn time_of_a_deposed_leader(s: &mut Stage) {
+fn time_of_a_deposed_leader(s: &mut ScriptedCluster) {
     s.elect();
     s.say("Time of a deposed leader. Nothing is written for 4 s. Then 1 is disconnected, and 2 and 3 restart.");
     s.pass(4_000);
     s.isolate(1);
-    s.crash(2, Fate::Kept);
-    s.crash(3, Fate::Kept);
+    s.crash(2, CrashMode::Kept);
+    s.crash(3, CrashMode::Kept);
     s.power_on(2);
     s.power_on(3);
     s.pass(600);
@@ -230,12 +230,12 @@ fn time_of_a_deposed_leader(s: &mut Stage) {
     s.say("Server 1 is back and leads. Its own time was 4 s ahead, and does not count for ann's lease.");
     s.mend();
     s.pass(100);
-    s.crash(2, Fate::Kept);
+    s.crash(2, CrashMode::Kept);
     s.elect();
     s.acquire("bob", 1, 2_000, 0);
 }
 
-fn stop_sign(s: &mut Stage) {
+fn stop_sign(s: &mut ScriptedCluster) {
     s.elect();
     s.say("Stop-sign. Server 4 joins. It gets the log like a follower, and has no vote.");
     s.lose(1, 3, "accept 1.1.1: 3 stop");
@@ -246,7 +246,7 @@ fn stop_sign(s: &mut Stage) {
     s.say("It has all, so 1 ended its epoch with a sign that names the next voters, and only 2 has it. Ann must wait: above a sign nothing is proposed.");
     s.acquire("ann", 1, 5_000, 0);
     s.say("Then 1 dies. The next leader learns of the sign, and proposes it again, and nothing above it in this epoch.");
-    s.crash(1, Fate::Kept);
+    s.crash(1, CrashMode::Kept);
     s.mend();
     s.elect();
     s.say("Above it a new instance began, in which 4 votes: of four, three are a quorum.");
@@ -256,7 +256,7 @@ fn stop_sign(s: &mut Stage) {
     s.pass(100);
 }
 
-fn removed_leader(s: &mut Stage) {
+fn removed_leader(s: &mut ScriptedCluster) {
     s.elect();
     s.say("Removed leader. Server 1 leads, and is to be removed. It ends its epoch itself, and gets no answer.");
     s.lose(2, 1, "accepted 1.1.1 to 3");
@@ -279,7 +279,7 @@ fn removed_leader(s: &mut Stage) {
 
 /// The result of comparing a page with its file.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Verdict {
+pub enum TranscriptStatus {
     /// The file equals the transcript.
     Same,
     /// The file differed and was rewritten.
@@ -288,35 +288,35 @@ pub enum Verdict {
     Differs(String),
 }
 
-fn path(page: &Page) -> PathBuf {
+fn path(page: &Script) -> PathBuf {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/transcripts");
     folder.join(format!("{}.txt", page.name))
 }
 
 /// Compares a page with its file.
-pub fn compare(page: &Page) -> Result<Verdict, String> {
+pub fn compare(page: &Script) -> Result<TranscriptStatus, String> {
     let path = path(page);
     let known =
         fs::read_to_string(&path).map_err(|error| format!("{}: {error}", path.display()))?;
     let played = page.play();
     if known == played {
-        return Ok(Verdict::Same);
+        return Ok(TranscriptStatus::Same);
     }
     let mut lines = known.lines().zip(played.lines()).zip(1..);
     let differs = lines.find(|((known, played), _)| known != played);
-    Ok(Verdict::Differs(differs.map_or_else(
+    Ok(TranscriptStatus::Differs(differs.map_or_else(
         || "one ends before the other".to_owned(),
         |((known, played), number)| format!("line {number}\n  file    {known}\n  played  {played}"),
     )))
 }
 
 /// Writes the transcript of a page to its file.
-pub fn accept(page: &Page) -> Result<Verdict, String> {
+pub fn accept(page: &Script) -> Result<TranscriptStatus, String> {
     let (path, played) = (path(page), page.play());
     if fs::read_to_string(&path).is_ok_and(|known| known == played) {
-        return Ok(Verdict::Same);
+        return Ok(TranscriptStatus::Same);
     }
     let written = fs::write(&path, played);
     written.map_err(|error| format!("{}: {error}", path.display()))?;
-    Ok(Verdict::Written)
+    Ok(TranscriptStatus::Written)
 }

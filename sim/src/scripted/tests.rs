@@ -1,6 +1,6 @@
 //! Work takes simulated time, so a round without a bound has the effect that it has on real servers.
 
-use super::Stage;
+use super::ScriptedCluster;
 use crate::Nanos;
 use crate::scenario::HostKnobs;
 use tenure_core::base::limits::ELECTION_TIMEOUT;
@@ -13,14 +13,14 @@ const PRICE: Nanos = 1_000;
 const LOCKS: usize = 100;
 const LISTS: usize = 300;
 
-fn node(stage: &Stage, number: usize) -> &Node {
+fn node(stage: &ScriptedCluster, number: usize) -> &Node {
     let process = stage.servers[number - 1].process_ref();
     &process.expect("the server runs").node
 }
 
 /// Sends many lists to the leader at once. Returns whether it still leads after it has answered them.
 fn leads_after_lists(differ: fn(&mut HostKnobs)) -> bool {
-    let mut stage = Stage::new(3, 0, differ);
+    let mut stage = ScriptedCluster::new(3, 0, differ);
     let leader = stage.elect();
     for lock in 0..LOCKS {
         stage.lock(format!("held/{lock}"));

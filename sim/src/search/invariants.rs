@@ -22,11 +22,11 @@ pub(super) fn check(world: &World) -> Result<(), String> {
 }
 
 /// The chosen values, each with the lowest ballot under which it was chosen.
-type Chosen = BTreeMap<Slot, (Ballot, u64)>;
+type ChosenValues = BTreeMap<Slot, (Ballot, u64)>;
 
 /// The values that a majority of disks has under one ballot. There must be at most one for each
 /// slot.
-fn chosen(world: &World) -> Result<Chosen, String> {
+fn chosen(world: &World) -> Result<ChosenValues, String> {
     let mut votes: BTreeMap<(Slot, Ballot), (u64, usize)> = BTreeMap::new();
     for server in &world.servers {
         for record in server.image() {
@@ -68,7 +68,7 @@ fn voters_of(world: &World, ballot: Ballot) -> usize {
 
 /// The stop-sign lemma: an epoch ends where its stop-sign is chosen (rule 28), and only one
 /// stop-sign is chosen.
-fn nothing_is_chosen_above_a_stop_sign(world: &World, chosen: &Chosen) -> Result<(), String> {
+fn nothing_is_chosen_above_a_stop_sign(world: &World, chosen: &ChosenValues) -> Result<(), String> {
     for record in world.servers.iter().flat_map(|server| server.records()) {
         if let Record::Accepted { slot, entry, .. } = record
             && entry.kind() == EntryKind::Stop
@@ -88,7 +88,10 @@ fn nothing_is_chosen_above_a_stop_sign(world: &World, chosen: &Chosen) -> Result
 }
 
 /// Every proposal above a chosen ballot has the chosen value: P2c of Paxos Made Simple, §2.2.
-fn later_ballots_propose_what_is_chosen(world: &World, chosen: &Chosen) -> Result<(), String> {
+fn later_ballots_propose_what_is_chosen(
+    world: &World,
+    chosen: &ChosenValues,
+) -> Result<(), String> {
     for record in world.servers.iter().flat_map(|server| server.records()) {
         if let Record::Accepted {
             ballot,
@@ -108,7 +111,7 @@ fn later_ballots_propose_what_is_chosen(world: &World, chosen: &Chosen) -> Resul
     Ok(())
 }
 
-fn knows_only_what_is_chosen(server: &Server, chosen: &Chosen) -> Result<(), String> {
+fn knows_only_what_is_chosen(server: &Server, chosen: &ChosenValues) -> Result<(), String> {
     let mut slot = Slot::new(1);
     while slot <= server.replica.decided() {
         let held = server.replica.decided_entry(slot).map(|entry| entry.hash());

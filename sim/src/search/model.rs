@@ -10,10 +10,10 @@ use std::rc::Rc;
 use tenure_core::base::hash::{hash64, hash64_after};
 use tenure_core::base::ids::{Ballot, Boot, ClusterId, NodeId, RecordNo, Seed, Slot, TraceId};
 use tenure_core::base::time::{ClusterTime, HostTime};
-use tenure_core::config::{Change, Config, Member, Membership, Shared};
+use tenure_core::config::{Change, Config, Member, Membership, SharedConfig};
 use tenure_core::replica::message::{Message, Proposal};
-use tenure_core::replica::record::{Record, Recovered, RecoveredEntry};
-use tenure_core::replica::{Effect, Replica, Until};
+use tenure_core::replica::record::{Record, RecoveredEntry, RecoveredState};
+use tenure_core::replica::{DurabilityBarrier, Effect, Replica};
 
 /// Time stands still, because agreement must not depend on it.
 const NOW: HostTime = HostTime::from_nanos(1_000_000_000);
@@ -23,7 +23,7 @@ const NOW: HostTime = HostTime::from_nanos(1_000_000_000);
 /// anyway.)
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) struct Step {
-    pub(super) what: What,
+    pub(super) what: StepEvent,
     /// The server crashes after its disk has stored so many of the promises and records that the
     /// event caused.
     pub(super) crash_after: Option<u8>,
@@ -31,7 +31,7 @@ pub(super) struct Step {
 
 /// The event of a step.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum What {
+pub(super) enum StepEvent {
     /// The initial state.
     Begin,
     /// A message arrives. It is named by its hash.
@@ -64,7 +64,7 @@ pub(super) struct Server {
     pub(super) durable: usize,
     /// The number of records of earlier starts.
     before: usize,
-    held: Vec<(Until, NodeId, Message)>,
+    held: Vec<(DurabilityBarrier, NodeId, Message)>,
     pub(super) print: u64,
 }
 
@@ -111,7 +111,7 @@ fn config(index: usize, servers: usize) -> Config {
 }
 
 /// The shared configuration after an operator asked to remove the last server.
-fn shrinking(servers: usize) -> Shared {
+fn shrinking(servers: usize) -> SharedConfig {
     let shared = config(0, servers).shared().clone();
     let node = NodeId::new(servers as u64);
     let (at, change) = (Slot::new(1), Change::Remove { node });
@@ -121,7 +121,7 @@ fn shrinking(servers: usize) -> Shared {
 
 /// A replica that has heard from the first start of each peer. Otherwise states would differ only
 /// by which peers a replica has heard from.
-fn start(index: usize, servers: usize, recovered: Recovered) -> Replica {
+fn start(index: usize, servers: usize, recovered: RecoveredState) -> Replica {
     let boot = recovered.boot;
     // The first entry of each leader must be a different value.
     let note = Bytes::from(format!("{index}.{boot}"));
@@ -137,9 +137,9 @@ fn start(index: usize, servers: usize, recovered: Recovered) -> Replica {
 
 impl Server {
     fn new(index: usize, servers: usize) -> Self {
-        let recovered = Recovered {
+        let recovered = RecoveredState {
             boot: Boot::new(1),
-            ..Recovered::default()
+            ..RecoveredState::default()
         };
         let mut server = Self {
             index,
@@ -228,7 +228,7 @@ impl Server {
             .iter()
             .filter_map(|(slot, found)| found.entry.start_at(*slot));
         let started = starts.max().unwrap_or_default();
-        let recovered = Recovered {
+        let recovered = RecoveredState {
             boot: Boot::new(self.boot),
             promised: self.promise,
             membership: self.membership.clone(),
@@ -241,11 +241,13 @@ impl Server {
         self.replica = start(self.index, servers, recovered);
     }
 
-    fn is_durable(&self, until: Until) -> bool {
+    fn is_durable(&self, until: DurabilityBarrier) -> bool {
         match until {
-            Until::Now => true,
-            Until::Record(record) => self.before as u64 + record.get() <= self.durable as u64,
-            Until::Promise(ballot) => ballot <= self.promise,
+            DurabilityBarrier::Now => true,
+            DurabilityBarrier::Record(record) => {
+                self.before as u64 + record.get() <= self.durable as u64
+            }
+            DurabilityBarrier::Promise(ballot) => ballot <= self.promise,
         }
     }
 
@@ -355,8 +357,8 @@ impl World {
     pub(super) fn steps(&self, bounds: &Bounds) -> Vec<Step> {
         let mut steps = Vec::new();
         let crashes = self.crashed < bounds.crashes;
-        let mut add = |what: What| {
-            let nothing = matches!(what, What::Nothing(_));
+        let mut add = |what: StepEvent| {
+            let nothing = matches!(what, StepEvent::Nothing(_));
             if !nothing {
                 let crash_after = None;
                 steps.push(Step { what, crash_after });
@@ -369,7 +371,7 @@ impl World {
         };
         for word in self.words.iter() {
             if self.servers[word.to].boot == word.boots.1 {
-                add(What::Hear(word.print));
+                add(StepEvent::Hear(word.print));
             }
         }
         for server in &self.servers {
@@ -377,15 +379,15 @@ impl World {
             // break ties.
             let may_stand = [0, self.servers.len() - 1].contains(&server.index);
             if may_stand && self.stood < bounds.ballots && !server.replica.leads() {
-                add(What::Stand(server.index));
+                add(StepEvent::Stand(server.index));
             }
             if self.proposed < bounds.commands && server.replica.leads() {
-                add(What::Propose(server.index));
+                add(StepEvent::Propose(server.index));
             }
             if self.signed < bounds.signs && server.replica.leads() {
-                add(What::Sign(server.index));
+                add(StepEvent::Sign(server.index));
             }
-            add(What::Nothing(server.index));
+            add(StepEvent::Nothing(server.index));
         }
         steps
     }
@@ -395,14 +397,14 @@ impl World {
         place.ok().map(|place| &self.words[place])
     }
 
-    fn place(&self, what: What) -> usize {
+    fn place(&self, what: StepEvent) -> usize {
         match what {
-            What::Begin => 0,
-            What::Hear(print) => self.word(print).map_or(0, |word| word.to),
-            What::Stand(index)
-            | What::Propose(index)
-            | What::Sign(index)
-            | What::Nothing(index) => index,
+            StepEvent::Begin => 0,
+            StepEvent::Hear(print) => self.word(print).map_or(0, |word| word.to),
+            StepEvent::Stand(index)
+            | StepEvent::Propose(index)
+            | StepEvent::Sign(index)
+            | StepEvent::Nothing(index) => index,
         }
     }
 
@@ -413,17 +415,17 @@ impl World {
         let mut server = Server::clone(&self.servers[index]);
         let mut effects = Vec::new();
         match step.what {
-            What::Begin | What::Nothing(_) | What::Sign(_) => {}
-            What::Hear(print) => {
+            StepEvent::Begin | StepEvent::Nothing(_) | StepEvent::Sign(_) => {}
+            StepEvent::Hear(print) => {
                 if let Some(word) = self.word(print) {
                     server.hear(word, &mut effects);
                 }
             }
-            What::Stand(_) => {
+            StepEvent::Stand(_) => {
                 next.stood += 1;
                 server.replica.campaign(&mut effects);
             }
-            What::Propose(_) => {
+            StepEvent::Propose(_) => {
                 next.proposed += 1;
                 let number = next.proposed;
                 let command = Bytes::copy_from_slice(&number.to_le_bytes());
@@ -436,7 +438,7 @@ impl World {
                 server.replica.propose(proposals);
             }
         }
-        if let What::Sign(_) = step.what {
+        if let StepEvent::Sign(_) = step.what {
             next.signed += 1;
             let (shared, applied) = (shrinking(self.servers.len()), server.replica.decided());
             server.replica.change_voters(&shared, applied, &mut effects);
@@ -459,15 +461,15 @@ impl World {
     /// Describes a step.
     pub(super) fn words(&self, step: Step) -> String {
         let words = match step.what {
-            What::Begin => "begin".to_owned(),
-            What::Hear(print) => self.word(print).map_or_else(String::new, |word| {
+            StepEvent::Begin => "begin".to_owned(),
+            StepEvent::Hear(print) => self.word(print).map_or_else(String::new, |word| {
                 let said = crate::run::transcript::said(&word.message).unwrap_or_default();
                 format!("{} hears from {}: {said}", word.to + 1, word.from + 1)
             }),
-            What::Stand(index) => format!("{} stands", index + 1),
-            What::Propose(index) => format!("{} is given a command", index + 1),
-            What::Sign(index) => format!("{} may end its epoch", index + 1),
-            What::Nothing(index) => format!("{} does nothing", index + 1),
+            StepEvent::Stand(index) => format!("{} stands", index + 1),
+            StepEvent::Propose(index) => format!("{} is given a command", index + 1),
+            StepEvent::Sign(index) => format!("{} may end its epoch", index + 1),
+            StepEvent::Nothing(index) => format!("{} does nothing", index + 1),
         };
         match step.crash_after {
             None => words,

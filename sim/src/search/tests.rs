@@ -75,11 +75,11 @@ fn a_hidden_stop_sign_is_found_out() {
 fn a_schedule_is_told_in_its_order() {
     let bounds = Bounds::default();
     let stands = Step {
-        what: What::Stand(1),
+        what: StepEvent::Stand(1),
         crash_after: None,
     };
     let dies = Step {
-        what: What::Nothing(0),
+        what: StepEvent::Nothing(0),
         crash_after: Some(0),
     };
     let words = told(&bounds, &[stands, dies]);

@@ -1,42 +1,44 @@
 //! The start of a server, from power on to its first message: it reads and rewrites the superblock,
 //! reads the log, and makes the end of the log safe.
 
-use super::snapshots::Kept;
-use super::storage::{DiskDone, Storage, Stored};
-use super::{CLUSTER, Life, Lost, Server, node_id};
+use super::snapshots::StoredSnapshots;
+use super::storage::{DiskDone, ScheduledDiskOp, Storage};
+use super::{CLUSTER, DataLoss, Server, ServerState, node_id};
 use crate::Nanos;
 use crate::check::Violations;
 use crate::checkers::Checkers;
-use crate::hardware::disk::{SUPERBLOCK, Sync};
+use crate::hardware::disk::{PendingSync, SUPERBLOCK};
 use crate::run::coverage::{Mark, Marks};
 use crate::scenario::MS;
 use std::time::Duration;
 use tenure_core::base::ids::{Boot, SegmentNo, Slot};
-use tenure_core::machine::Form;
-use tenure_core::wal::recovery::{Floor, Recovery, Tail, Verdict};
-use tenure_core::wal::superblock::{self, Durable, FILE_BYTES, Pending, Superblock};
-use tenure_core::wal::{LogIdentity, Sizes};
+use tenure_core::machine::StateScope;
+use tenure_core::wal::recovery::{LogTail, Recovery, SnapshotFloor, TailVerdict};
+use tenure_core::wal::superblock::{
+    self, DurableSuperblock, FILE_BYTES, PendingSuperblock, Superblock,
+};
+use tenure_core::wal::{LogIdentity, SegmentSizes};
 
 /// The state of a server that reads its disk.
 #[derive(Debug)]
-pub struct Opening {
-    step: Step,
+pub struct BootState {
+    step: BootStep,
 }
 
 #[derive(Debug)]
-enum Step {
+enum BootStep {
     /// The superblock's copies are written, one after another.
     Copies {
-        pending: Pending,
+        pending: PendingSuperblock,
         written: usize,
-        sync: Sync,
+        sync: PendingSync,
     },
     /// The end of the log is synced, after its damaged part was zeroed.
     Tail {
-        durable: Durable,
-        tail: Box<Tail>,
-        kept: Box<Kept>,
-        syncs: Vec<Sync>,
+        durable: DurableSuperblock,
+        tail: Box<LogTail>,
+        kept: Box<StoredSnapshots>,
+        syncs: Vec<PendingSync>,
     },
 }
 
@@ -88,7 +90,7 @@ impl Server {
         marks: &mut Marks,
         errors: &mut Violations,
     ) {
-        let is_damaged = self.door.lost == Some(Lost::Damaged);
+        let is_damaged = self.door.lost == Some(DataLoss::Damaged);
         marks.sometimes(is_damaged, Mark::DamageNoticed);
         errors.check(is_damaged, law, || why);
     }
@@ -109,14 +111,14 @@ impl Server {
         self.disk.create(first.get(), bytes as usize);
     }
 
-    pub(super) fn sizes(&self) -> Sizes {
-        Sizes::new(self.knobs.segment_bytes, self.knobs.segment_bytes)
+    pub(super) fn sizes(&self) -> SegmentSizes {
+        SegmentSizes::new(self.knobs.segment_bytes, self.knobs.segment_bytes)
     }
 
     fn write_copy(
         &mut self,
         now: Nanos,
-        pending: Pending,
+        pending: PendingSuperblock,
         written: usize,
         marks: &mut Marks,
     ) -> Nanos {
@@ -129,8 +131,8 @@ impl Server {
         let mut slow = false;
         let at = now + self.sync_delay(now, &mut slow);
         marks.sometimes(slow, Mark::SlowSync);
-        self.life = Life::Opening(Box::new(Opening {
-            step: Step::Copies {
+        self.life = ServerState::Opening(Box::new(BootState {
+            step: BootStep::Copies {
                 pending,
                 written,
                 sync,
@@ -147,11 +149,12 @@ impl Server {
         checkers: &mut Checkers,
         marks: &mut Marks,
     ) -> Option<Nanos> {
-        let Life::Opening(opening) = std::mem::replace(&mut self.life, Life::Down) else {
+        let ServerState::Opening(opening) = std::mem::replace(&mut self.life, ServerState::Down)
+        else {
             return None;
         };
         match opening.step {
-            Step::Copies {
+            BootStep::Copies {
                 pending,
                 written,
                 sync,
@@ -162,7 +165,7 @@ impl Server {
                 }
                 self.recover(now, pending.done(), checkers, marks)
             }
-            Step::Tail {
+            BootStep::Tail {
                 durable,
                 tail,
                 kept,
@@ -192,7 +195,7 @@ impl Server {
     fn recover(
         &mut self,
         now: Nanos,
-        durable: Durable,
+        durable: DurableSuperblock,
         checkers: &mut Checkers,
         marks: &mut Marks,
     ) -> Option<Nanos> {
@@ -213,7 +216,7 @@ impl Server {
                 return None;
             }
         };
-        marks.sometimes(tail.verdict == Verdict::Torn, Mark::RecoveredTorn);
+        marks.sometimes(tail.verdict == TailVerdict::Torn, Mark::RecoveredTorn);
         let mut syncs = Vec::new();
         if let Some(zeroing) = tail.zero {
             let segment = zeroing.segment.get();
@@ -225,8 +228,8 @@ impl Server {
         syncs.push(self.disk.begin_sync(tail.sync.get(), 0, usize::MAX));
         let mut slow = false;
         let at = now + self.sync_delay(now, &mut slow);
-        self.life = Life::Opening(Box::new(Opening {
-            step: Step::Tail {
+        self.life = ServerState::Opening(Box::new(BootState {
+            step: BootStep::Tail {
                 durable,
                 tail: Box::new(tail),
                 kept: Box::new(kept),
@@ -237,14 +240,14 @@ impl Server {
     }
 
     /// What the server stores in its role, by the epoch in its superblock.
-    fn form(&self, superblock: &Superblock) -> Form {
+    fn form(&self, superblock: &Superblock) -> StateScope {
         let membership = superblock.membership.clone();
         let membership = membership.unwrap_or_else(|| self.genesis().membership());
-        Form::of(&membership, node_id(self.index))
+        StateScope::of(&membership, node_id(self.index))
     }
 
-    fn read_log(&self, superblock: &Superblock, whole: Slot) -> Result<Tail, String> {
-        let floor = Floor::of(superblock, whole, whole);
+    fn read_log(&self, superblock: &Superblock, whole: Slot) -> Result<LogTail, String> {
+        let floor = SnapshotFloor::of(superblock, whole, whole);
         let floor = floor.map_err(|missing| format!("server {}: {missing}", self.index + 1))?;
         let mut recovery = Recovery::new(superblock, self.sizes(), floor);
         loop {
@@ -265,7 +268,7 @@ impl Server {
     /// first.
     fn judge_recovered(
         &self,
-        recovered: &tenure_core::replica::record::Recovered,
+        recovered: &tenure_core::replica::record::RecoveredState,
         checkers: &mut Checkers,
     ) {
         let Checkers {
@@ -291,7 +294,7 @@ impl Server {
 
     /// Whether the server reads its disk.
     pub fn is_opening(&self) -> bool {
-        matches!(self.life, Life::Opening(_))
+        matches!(self.life, ServerState::Opening(_))
     }
 
     /// The promise in the durable superblock.
@@ -322,7 +325,7 @@ impl Server {
         done: DiskDone,
         checkers: &mut Checkers,
         marks: &mut Marks,
-    ) -> Option<Stored> {
+    ) -> Option<ScheduledDiskOp> {
         if self.is_opening() {
             let next = self.opening_done(now, checkers, marks);
             return next.map(|at| (at, DiskDone::Copy));

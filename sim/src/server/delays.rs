@@ -6,7 +6,7 @@
 //! | the write and sync of a group on a fast disk, with its page faults | it is busy until they end, or until the standby thread would take over |
 //! | those on a slow disk, a missing segment, promises, snapshots, reads | it goes on, and gets the result later |
 
-use super::{DiskDone, SLOW_DISK_MAX, Server, Stored};
+use super::{DiskDone, SLOW_DISK_MAX, ScheduledDiskOp, Server};
 use crate::Nanos;
 use crate::run::coverage::{Mark, Marks};
 use std::time::Duration;
@@ -48,7 +48,12 @@ impl Server {
     }
 
     /// Passes loaded entries to the node later.
-    pub fn delay_load(&mut self, now: Nanos, first: Slot, entries: Vec<Entry>) -> Option<Stored> {
+    pub fn delay_load(
+        &mut self,
+        now: Nanos,
+        first: Slot,
+        entries: Vec<Entry>,
+    ) -> Option<ScheduledDiskOp> {
         let at = (now + self.knobs.sync_min).max(self.reads_wait_until(now));
         let loading = &mut self.process()?.loading;
         let open = loading.replace(Input::Loaded { first, entries });
@@ -57,7 +62,11 @@ impl Server {
     }
 
     /// Passes a loaded chunk to the node later, if the disk holds it up. Otherwise returns it.
-    pub fn delay_chunk(&mut self, now: Nanos, loaded: Input) -> Result<Stored, Box<Input>> {
+    pub fn delay_chunk(
+        &mut self,
+        now: Nanos,
+        loaded: Input,
+    ) -> Result<ScheduledDiskOp, Box<Input>> {
         let at = self.reads_wait_until(now);
         let Some(process) = self.process().filter(|_| at > now) else {
             return Err(Box::new(loaded));

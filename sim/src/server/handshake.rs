@@ -16,7 +16,7 @@ pub const fn first_incarnation(index: usize) -> Incarnation {
 
 /// How a server lost all or a part of its data directory.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Lost {
+pub enum DataLoss {
     /// The directory is empty. The server's file lists the members, so it asks them to found the
     /// cluster again.
     Asks,
@@ -34,7 +34,7 @@ pub struct KnownDirectories {
     /// The server's own data directory.
     pub incarnation: Incarnation,
     /// How it lost its first data directory, if it did.
-    pub lost: Option<Lost>,
+    pub lost: Option<DataLoss>,
     /// The file with the data directories of admitted peers.
     known: BTreeMap<NodeId, Incarnation>,
 }
@@ -118,7 +118,7 @@ impl AdmittedPeers {
 impl Server {
     /// Admits a peer, after its data directory is written to the file, or refuses it.
     pub fn admit(&mut self, hello: &Hello) -> Result<(), HelloRefusal> {
-        let super::Life::Up(process) = &mut self.life else {
+        let super::ServerState::Up(process) = &mut self.life else {
             return Ok(());
         };
         let handshake = &mut process.guests.handshake;
@@ -128,7 +128,7 @@ impl Server {
     }
 
     /// Removes the data directory of a server that is down.
-    pub fn wipe(&mut self, how: Lost) {
+    pub fn wipe(&mut self, how: DataLoss) {
         self.disk = Disk::default();
         self.door = KnownDirectories {
             incarnation: Incarnation::new(self.door.incarnation.get() + 1_000),

@@ -2,23 +2,23 @@
 //! chunk by chunk, is synced and gets its name, and the folder is synced. Only then the snapshot is
 //! durable.
 
-use super::storage::{DiskDone, Stored};
+use super::storage::{DiskDone, ScheduledDiskOp};
 use super::{CLUSTER, Server};
 use crate::Nanos;
 use crate::check::disk_usage;
 use crate::checkers::Checkers;
-use crate::hardware::disk::{Disk, FolderSync, Sync};
+use crate::hardware::disk::{Disk, FolderSync, PendingSync};
 use crate::run::coverage::{Mark, Marks};
 use crate::scenario::MS;
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use tenure_core::base::ids::{Seed, Slot, SnapshotId};
-use tenure_core::machine::snapshot::Restore;
-use tenure_core::machine::{Form, Machine};
+use tenure_core::machine::snapshot::SnapshotRestorer;
+use tenure_core::machine::{Machine, StateScope};
 use tenure_core::node::input::Input;
-use tenure_core::node::output::Received;
-use tenure_core::node::storage::snapshots::Restored;
-use tenure_core::wal::snapshot::{Contents, Encoder, SnapshotReader};
+use tenure_core::node::output::SnapshotRestorePlan;
+use tenure_core::node::storage::snapshots::RestoredSnapshot;
+use tenure_core::wal::snapshot::{ChunkIndex, SnapshotEncoder, SnapshotReader};
 
 /// The number of newest snapshots that are always kept.
 const KEPT: usize = disk_usage::NEWEST;
@@ -27,19 +27,19 @@ const HEAD_BYTES: u64 = 64;
 
 /// A snapshot file that is being written.
 #[derive(Debug)]
-struct Building {
+struct UnfinishedSnapshot {
     file: u64,
-    encoder: Encoder,
+    encoder: SnapshotEncoder,
     /// Reads a peer's snapshot back while it arrives.
-    restore: Option<Restore>,
+    restore: Option<SnapshotRestorer>,
 }
 
 /// A complete file that is being synced and named.
 #[derive(Debug)]
-struct Finishing {
+struct SyncingSnapshot {
     file: u64,
-    contents: Contents,
-    step: Step,
+    contents: ChunkIndex,
+    step: SnapshotStep,
     /// Older snapshots to keep besides the newest ones.
     keep: Vec<SnapshotId>,
     /// The machine from a peer's snapshot.
@@ -47,17 +47,17 @@ struct Finishing {
 }
 
 #[derive(Debug)]
-enum Step {
-    Content(Sync),
+enum SnapshotStep {
+    Content(PendingSync),
     Name(FolderSync),
 }
 
 /// The snapshots of a process.
 #[derive(Debug, Default)]
 pub struct Snapshots {
-    building: Option<Building>,
-    finishing: Option<Finishing>,
-    kept: BTreeMap<SnapshotId, (u64, Contents)>,
+    building: Option<UnfinishedSnapshot>,
+    finishing: Option<SyncingSnapshot>,
+    kept: BTreeMap<SnapshotId, (u64, ChunkIndex)>,
     /// Whether a snapshot was given up since the last one that was kept. The next one may be at any
     /// slot.
     pub is_late: bool,
@@ -103,8 +103,8 @@ impl Snapshots {
     pub const fn is_naming(&self) -> bool {
         matches!(
             self.finishing,
-            Some(Finishing {
-                step: Step::Name(_),
+            Some(SyncingSnapshot {
+                step: SnapshotStep::Name(_),
                 ..
             })
         )
@@ -112,10 +112,10 @@ impl Snapshots {
 }
 
 /// What a start found on the disk: the snapshots, and the content of the newest one.
-pub(super) type Kept = (Snapshots, Option<Restored>);
+pub(super) type StoredSnapshots = (Snapshots, Option<RestoredSnapshot>);
 
 /// Reads a snapshot file, which must be complete and undamaged.
-fn read_whole(id: SnapshotId, bytes: &[u8]) -> Result<(Contents, Vec<Bytes>), String> {
+fn read_whole(id: SnapshotId, bytes: &[u8]) -> Result<(ChunkIndex, Vec<Bytes>), String> {
     let mut reader = SnapshotReader::new(CLUSTER, id, bytes.len() as u64);
     let (mut at, mut chunks) = (0, Vec::new());
     while !reader.is_done() {
@@ -132,7 +132,7 @@ fn read_whole(id: SnapshotId, bytes: &[u8]) -> Result<(Contents, Vec<Bytes>), St
 impl Server {
     /// Reads the newest snapshot back into a machine. Every named file must be complete, because
     /// content is synced before the name.
-    pub(super) fn read_snapshots(&self, form: Form) -> Result<Kept, String> {
+    pub(super) fn read_snapshots(&self, form: StateScope) -> Result<StoredSnapshots, String> {
         let mut snapshots = Snapshots::default();
         let (mut newest, mut older) = (None, None);
         for (id, file) in self.disk.snapshots.names() {
@@ -146,7 +146,7 @@ impl Server {
             return Ok((snapshots, None));
         };
         let limits = self.knobs.limits();
-        let restore = Restore::new(id, limits.machine, Seed::new(self.seed));
+        let restore = SnapshotRestorer::new(id, limits.machine, Seed::new(self.seed));
         let mut restore = restore.in_form(form);
         let fed = chunks.iter().try_for_each(|chunk| restore.chunk(chunk));
         let machine = fed.and_then(|()| restore.finish());
@@ -154,7 +154,7 @@ impl Server {
         let chunks = chunks.len() as u32;
         Ok((
             snapshots,
-            Some(Restored {
+            Some(RestoredSnapshot {
                 id,
                 chunks,
                 machine,
@@ -169,9 +169,9 @@ impl Server {
         now: Nanos,
         (slot, index): (Slot, u32),
         bytes: &[u8],
-        received: Option<Received>,
+        received: Option<SnapshotRestorePlan>,
         marks: &mut Marks,
-    ) -> Option<Stored> {
+    ) -> Option<ScheduledDiskOp> {
         let sizes = self.sizes();
         let is_dropped = self.rand.at(now).chance(self.knobs.chunk_drop_ppm);
         marks.sometimes(is_dropped, Mark::ChunkDropped);
@@ -181,11 +181,11 @@ impl Server {
         let snapshots = &mut process.snapshots;
         if index == 0 {
             snapshots.abandon(disk);
-            let (encoder, header) = Encoder::begin(CLUSTER, slot);
+            let (encoder, header) = SnapshotEncoder::begin(CLUSTER, slot);
             let file = disk.create_unnamed();
             disk.append(file, &header);
             let restore = received.map(|of| of.restore());
-            snapshots.building = Some(Building {
+            snapshots.building = Some(UnfinishedSnapshot {
                 file,
                 encoder,
                 restore,
@@ -227,13 +227,13 @@ impl Server {
         (id, chunks): (SnapshotId, u32),
         keep: Vec<SnapshotId>,
         marks: &mut Marks,
-    ) -> Option<Stored> {
+    ) -> Option<ScheduledDiskOp> {
         let disk = &mut self.disk;
         let process = super::process_of(&mut self.life)?;
         let snapshots = &mut process.snapshots;
-        let is_whole = |building: &mut Building| building.encoder.next_chunk() == chunks;
+        let is_whole = |building: &mut UnfinishedSnapshot| building.encoder.next_chunk() == chunks;
         let building = snapshots.building.take_if(is_whole);
-        let Some(Building {
+        let Some(UnfinishedSnapshot {
             file,
             encoder,
             restore,
@@ -245,7 +245,7 @@ impl Server {
             process.inbox.push_back(Input::SnapshotFailed { id });
             return None;
         };
-        let machine = match restore.map(Restore::finish).transpose() {
+        let machine = match restore.map(SnapshotRestorer::finish).transpose() {
             Ok(machine) => machine.map(Box::new),
             Err(_) => {
                 disk.remove(file);
@@ -259,8 +259,8 @@ impl Server {
         );
         let (end, contents) = encoder.finish(id.hash);
         disk.append(file, &end);
-        let step = Step::Content(disk.begin_sync(file, 0, usize::MAX));
-        snapshots.finishing = Some(Finishing {
+        let step = SnapshotStep::Content(disk.begin_sync(file, 0, usize::MAX));
+        snapshots.finishing = Some(SyncingSnapshot {
             file,
             contents,
             step,
@@ -276,24 +276,24 @@ impl Server {
         now: Nanos,
         checkers: &mut Checkers,
         marks: &mut Marks,
-    ) -> Option<Stored> {
+    ) -> Option<ScheduledDiskOp> {
         let index = self.index;
         let disk = &mut self.disk;
         let process = super::process_of(&mut self.life)?;
         let mut finishing = process.snapshots.finishing.take()?;
         let id = finishing.contents.id;
         match &finishing.step {
-            Step::Content(sync) => {
+            SnapshotStep::Content(sync) => {
                 disk.end_sync(sync);
                 disk.snapshots.name(id, finishing.file);
-                finishing.step = Step::Name(disk.snapshots.begin_sync());
+                finishing.step = SnapshotStep::Name(disk.snapshots.begin_sync());
                 process.snapshots.finishing = Some(finishing);
                 return Some(self.sync_ends(now, DiskDone::Snapshot, marks));
             }
-            Step::Name(sync) => disk.snapshots.end_sync(sync),
+            SnapshotStep::Name(sync) => disk.snapshots.end_sync(sync),
         }
         marks.hit(Mark::SnapshotMade);
-        let Finishing {
+        let SyncingSnapshot {
             file,
             contents,
             keep,
@@ -312,7 +312,7 @@ impl Server {
             storms(&mut process.snapshots.made_at, now),
             Mark::SnapshotStorm,
         );
-        let is_witness = process.node.view().machine.form() == Form::Witness;
+        let is_witness = process.node.view().machine.form() == StateScope::Witness;
         marks.sometimes(is_witness, Mark::OpaqueTaken);
         process.snapshots.drop_old(disk, KEPT, &keep);
         let kept = process.snapshots.kept.len();

@@ -4,7 +4,7 @@ use super::snapshots::storms;
 use super::{Process, Server};
 use crate::Nanos;
 use crate::checkers::Checkers;
-use crate::hardware::disk::{Disk, SUPERBLOCK, Sync};
+use crate::hardware::disk::{Disk, PendingSync, SUPERBLOCK};
 use crate::run::coverage::{Mark, Marks};
 use std::collections::VecDeque;
 use tenure_core::base::ids::{Ballot, RecordNo, SegmentNo, Slot, SnapshotId};
@@ -12,11 +12,11 @@ use tenure_core::base::limits::TRAILING_SEAL_AFTER;
 use tenure_core::base::time::HostTime;
 use tenure_core::config::Membership;
 use tenure_core::entry::Entry;
-use tenure_core::node::input::{Input, Space};
+use tenure_core::node::input::{DiskSpace, Input};
 use tenure_core::replica::record::Record;
-use tenure_core::wal::Sizes;
-use tenure_core::wal::superblock::{Durable, Pending};
-use tenure_core::wal::writer::{AppendError, WriteGroup, Writer};
+use tenure_core::wal::SegmentSizes;
+use tenure_core::wal::superblock::{DurableSuperblock, PendingSuperblock};
+use tenure_core::wal::writer::{AppendError, LogWriter, WriteGroup};
 
 /// An operation of a disk that is done.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -41,15 +41,15 @@ pub enum DiskDone {
 }
 
 /// A disk operation, and when it will be done.
-pub type Stored = (Nanos, DiskDone);
+pub type ScheduledDiskOp = (Nanos, DiskDone);
 
 type Records = Vec<(Slot, Option<Ballot>, Entry)>;
 
 /// A group that is being synced.
 #[derive(Debug)]
-struct Flying {
+struct InFlightGroup {
     group: WriteGroup,
-    sync: Sync,
+    sync: PendingSync,
     records: Records,
     /// Whether the group is an empty seal, which makes no further record durable.
     empty: bool,
@@ -57,31 +57,31 @@ struct Flying {
 
 /// The reason for a write of the superblock.
 #[derive(Clone, Copy, Debug)]
-enum Change {
+enum SuperblockChange {
     Promise(Ballot),
     Truncate(SegmentNo),
 }
 
 /// A superblock that is being written.
 #[derive(Debug)]
-struct Writing {
-    change: Change,
-    pending: Pending,
+struct SuperblockWrite {
+    change: SuperblockChange,
+    pending: PendingSuperblock,
     written: usize,
-    sync: Sync,
+    sync: PendingSync,
 }
 
 /// The log and the superblock of a process.
 #[derive(Debug)]
 pub struct Storage {
-    superblock: Option<Durable>,
-    writing: Option<Writing>,
+    superblock: Option<DurableSuperblock>,
+    writing: Option<SuperblockWrite>,
     /// The next changes of the superblock. Only one write of it is in progress at a time.
     promise_next: Option<(Ballot, Option<Membership>)>,
     truncate_next: Option<(Slot, SnapshotId)>,
-    writer: Writer,
+    writer: LogWriter,
     backlog: VecDeque<(RecordNo, Record)>,
-    flying: Option<Flying>,
+    flying: Option<InFlightGroup>,
     trailing_seal_at: Option<HostTime>,
     tail: RecordNo,
     durable: RecordNo,
@@ -90,7 +90,7 @@ pub struct Storage {
     /// Whether the next record waits for space.
     waits_for_room: bool,
     /// What the node was last told about free space.
-    space: Space,
+    space: DiskSpace,
 }
 
 /// The number of segments to keep ahead, including one for emergencies.
@@ -98,7 +98,7 @@ const AHEAD: u64 = 3;
 
 impl Storage {
     /// The storage of a process that starts.
-    pub fn new(superblock: Durable, writer: Writer) -> Self {
+    pub fn new(superblock: DurableSuperblock, writer: LogWriter) -> Self {
         Self {
             superblock: Some(superblock),
             writing: None,
@@ -112,7 +112,7 @@ impl Storage {
             durable: RecordNo::new(0),
             ahead: 0,
             waits_for_room: false,
-            space: Space::Enough,
+            space: DiskSpace::Enough,
         }
     }
 
@@ -191,26 +191,26 @@ impl Storage {
     }
 
     /// The bytes of the segments that are made ahead. Nothing else can use this space.
-    pub(super) fn reserved(&self, sizes: Sizes) -> u64 {
+    pub(super) fn reserved(&self, sizes: SegmentSizes) -> u64 {
         let bytes = sizes.of(self.writer.segment());
         self.ahead * bytes
     }
 
     /// Makes segments ahead as far as there is space.
-    fn top_up(&mut self, disk: &Disk, sizes: Sizes) {
+    fn top_up(&mut self, disk: &Disk, sizes: SegmentSizes) {
         let bytes = sizes.of(self.writer.segment());
         while self.ahead < AHEAD && disk.has_room((self.ahead + 1) * bytes) {
             self.ahead += 1;
         }
     }
 
-    const fn room(&self) -> Space {
+    const fn room(&self) -> DiskSpace {
         if self.waits_for_room {
-            Space::Full
+            DiskSpace::Full
         } else if self.ahead < AHEAD - 1 {
-            Space::Low
+            DiskSpace::Low
         } else {
-            Space::Enough
+            DiskSpace::Enough
         }
     }
 
@@ -229,7 +229,7 @@ impl Storage {
 
 impl Server {
     /// Begins to sync the appended records, unless a sync is in progress.
-    pub fn begin_sync(&mut self, now: Nanos, marks: &mut Marks) -> Option<Stored> {
+    pub fn begin_sync(&mut self, now: Nanos, marks: &mut Marks) -> Option<ScheduledDiskOp> {
         let local = self.clock.read(now);
         let sizes = self.sizes();
         let disk = &mut self.disk;
@@ -249,7 +249,7 @@ impl Server {
         self.disk.write(segment, offset, &group.bytes);
         let sync = self.disk.begin_sync(segment, offset, group.bytes.len());
         if let Some(process) = self.process() {
-            process.storage.flying = Some(Flying {
+            process.storage.flying = Some(InFlightGroup {
                 group,
                 sync,
                 records,
@@ -262,7 +262,12 @@ impl Server {
     }
 
     /// Draws when a sync that begins now will end.
-    pub(super) fn sync_ends(&mut self, now: Nanos, done: DiskDone, marks: &mut Marks) -> Stored {
+    pub(super) fn sync_ends(
+        &mut self,
+        now: Nanos,
+        done: DiskDone,
+        marks: &mut Marks,
+    ) -> ScheduledDiskOp {
         let mut slow = false;
         let delay = self.sync_delay(now, &mut slow);
         marks.sometimes(slow, Mark::SlowSync);
@@ -275,7 +280,7 @@ impl Server {
         now: Nanos,
         promise: (Ballot, Option<Membership>),
         marks: &mut Marks,
-    ) -> Option<Stored> {
+    ) -> Option<ScheduledDiskOp> {
         let storage = &mut self.process()?.storage;
         let open = storage.promise_next.replace(promise);
         assert!(open.is_none(), "at most one promise is in flight (rule 4)");
@@ -289,18 +294,21 @@ impl Server {
         upto: Slot,
         snapshot: SnapshotId,
         marks: &mut Marks,
-    ) -> Option<Stored> {
+    ) -> Option<ScheduledDiskOp> {
         let storage = &mut self.process()?.storage;
         storage.truncate_next = Some((upto, snapshot));
         self.begin_superblock(now, marks)
     }
 
-    fn begin_superblock(&mut self, now: Nanos, marks: &mut Marks) -> Option<Stored> {
+    fn begin_superblock(&mut self, now: Nanos, marks: &mut Marks) -> Option<ScheduledDiskOp> {
         let storage = &mut self.process()?.storage;
         let durable = storage.superblock.take()?;
         let first = durable.superblock().first_segment;
         let (pending, change) = if let Some((ballot, membership)) = storage.promise_next.take() {
-            (durable.promise(ballot, membership), Change::Promise(ballot))
+            (
+                durable.promise(ballot, membership),
+                SuperblockChange::Promise(ballot),
+            )
         } else if let Some((upto, snapshot)) = storage.truncate_next.take() {
             let needed = storage.writer.first_needed(upto);
             if needed <= first {
@@ -309,7 +317,7 @@ impl Server {
                 return None;
             }
             let pending = durable.truncate(needed, snapshot.slot);
-            (pending, Change::Truncate(needed))
+            (pending, SuperblockChange::Truncate(needed))
         } else {
             storage.superblock = Some(durable);
             return None;
@@ -320,13 +328,13 @@ impl Server {
     fn write_superblock(
         &mut self,
         now: Nanos,
-        change: Change,
-        pending: Pending,
+        change: SuperblockChange,
+        pending: PendingSuperblock,
         written: usize,
         marks: &mut Marks,
-    ) -> Stored {
+    ) -> ScheduledDiskOp {
         let write = pending.writes()[written].clone();
-        let is_slow = matches!(change, Change::Promise(_)) && self.slowness() > 0;
+        let is_slow = matches!(change, SuperblockChange::Promise(_)) && self.slowness() > 0;
         marks.sometimes(is_slow, Mark::SlowPromise);
         self.disk
             .write(SUPERBLOCK, write.offset as usize, &write.bytes);
@@ -334,7 +342,7 @@ impl Server {
             .disk
             .begin_sync(SUPERBLOCK, write.offset as usize, write.bytes.len());
         if let Some(process) = self.process() {
-            process.storage.writing = Some(Writing {
+            process.storage.writing = Some(SuperblockWrite {
                 change,
                 pending,
                 written,
@@ -373,7 +381,7 @@ impl Server {
         done: DiskDone,
         checkers: &mut Checkers,
         marks: &mut Marks,
-    ) -> Option<Stored> {
+    ) -> Option<ScheduledDiskOp> {
         match done {
             DiskDone::Group => {
                 self.group_done(checkers);
@@ -437,13 +445,13 @@ impl Server {
         now: Nanos,
         checkers: &mut Checkers,
         marks: &mut Marks,
-    ) -> Option<Stored> {
+    ) -> Option<ScheduledDiskOp> {
         let index = self.index;
         let writing = self
             .process()
             .and_then(|process| process.storage.writing.take())?;
         self.disk.end_sync(&writing.sync);
-        let Writing {
+        let SuperblockWrite {
             change,
             pending,
             written,
@@ -454,7 +462,7 @@ impl Server {
         }
         self.process()?.storage.superblock = Some(pending.done());
         match change {
-            Change::Promise(ballot) => {
+            SuperblockChange::Promise(ballot) => {
                 if let Some((_, on_image)) = self.promise_on_image() {
                     checkers.promises[index].on_promise_durable(
                         index,
@@ -465,7 +473,7 @@ impl Server {
                 let process = self.process()?;
                 process.inbox.push_back(Input::Promised { ballot });
             }
-            Change::Truncate(first) => {
+            SuperblockChange::Truncate(first) => {
                 marks.hit(Mark::Truncated);
                 if let Some(process) = self.process() {
                     let last = &mut process.snapshots.truncated_at;
@@ -511,9 +519,9 @@ impl Process {
         }
         self.storage.space = space;
         self.inbox.push_back(Input::Space { space });
-        marks.sometimes(space == Space::Low, Mark::DiskLow);
-        marks.sometimes(space == Space::Full, Mark::DiskFull);
-        marks.sometimes(before == Space::Full, Mark::RoomAgain);
+        marks.sometimes(space == DiskSpace::Low, Mark::DiskLow);
+        marks.sometimes(space == DiskSpace::Full, Mark::DiskFull);
+        marks.sometimes(before == DiskSpace::Full, Mark::RoomAgain);
     }
 }
 

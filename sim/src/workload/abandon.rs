@@ -1,26 +1,31 @@
 //! A client that stops waiting for an answer.
 
-use super::operation::{Doing, Op};
-use super::{Act, Client, Scene, Why};
+use super::operation::{Op, OpKind};
+use super::{Client, ClientAction, ClientContext, WakeReason};
 use crate::Nanos;
 use crate::run::coverage::Mark;
 use tenure_core::base::ids::{Slot, Tag};
-use tenure_core::protocol::command::Client as Named;
+use tenure_core::protocol::command::RetryIdentity as Named;
 use tenure_core::protocol::key::Key;
 
 impl Client {
     /// Disconnects at once, or within `patience`. The client may send the request again then.
-    pub(super) fn hang_up_soon(&mut self, request: u64, patience: Nanos, scene: &mut Scene<'_>) {
+    pub(super) fn hang_up_soon(
+        &mut self,
+        request: u64,
+        patience: Nanos,
+        scene: &mut ClientContext<'_>,
+    ) {
         if self.rand.chance(300_000) {
             return self.hang_up(request, scene);
         }
         let at = scene.now + self.rand.below(patience);
-        let why = Why::HangUp { request };
-        scene.acts.push(Act::Wake { at, why });
+        let why = WakeReason::HangUp { request };
+        scene.acts.push(ClientAction::Wake { at, why });
     }
 
     /// Disconnects, unless the request was answered. No answer to it arrives afterwards.
-    pub(super) fn hang_up(&mut self, request: u64, scene: &mut Scene<'_>) {
+    pub(super) fn hang_up(&mut self, request: u64, scene: &mut ClientContext<'_>) {
         let Some(attempt) = self.attempts.remove(&request) else {
             return;
         };
@@ -41,7 +46,7 @@ impl Client {
         self.attempts.values().filter_map(move |attempt| {
             let op = self.ops.get(&attempt.op).filter(waits)?;
             match &op.doing {
-                Doing::Acquire(acquire)
+                OpKind::Acquire(acquire)
                     if acquire.any.is_none() && acquire.parts.indirect().is_none() =>
                 {
                     Some((&acquire.parts.first().key, op.queued))
@@ -51,14 +56,14 @@ impl Client {
         })
     }
 
-    fn leave(&self, server: usize, request: u64, scene: &mut Scene<'_>) {
+    fn leave(&self, server: usize, request: u64, scene: &mut ClientContext<'_>) {
         let conn = self.conn();
         let tag = Tag { conn, request };
-        scene.acts.push(Act::HangUp { server, tag });
+        scene.acts.push(ClientAction::HangUp { server, tag });
     }
 
     /// Ends an operation and its other attempts.
-    pub(super) fn forget(&mut self, id: u64, scene: &mut Scene<'_>) -> Option<Op> {
+    pub(super) fn forget(&mut self, id: u64, scene: &mut ClientContext<'_>) -> Option<Op> {
         let others = self.attempts.extract_if(.., |_, attempt| attempt.op == id);
         for (request, attempt) in others.collect::<Vec<_>>() {
             self.leave(attempt.server, request, scene);

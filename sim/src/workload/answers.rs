@@ -1,18 +1,18 @@
 //! How a client reacts to answers.
 
-use super::operation::{Doing, Op};
-use super::{Act, Client, Scene, Session, Why, ZONE, belief_ns};
+use super::operation::{Op, OpKind};
+use super::{Client, ClientAction, ClientContext, Session, WakeReason, ZONE, belief_ns};
 use crate::Nanos;
 use crate::check::Violations;
-use crate::check::call_history::{Call, Told};
+use crate::check::call_history::{Call, CallOutcome};
 use crate::run::coverage::Mark;
 use crate::scenario::MS;
 use tenure_core::base::ids::{Fence, SessionId, Slot, Tag};
 use tenure_core::config::Principal;
-use tenure_core::node::input::{Ask, Token};
+use tenure_core::node::input::{ClientRequest, Token};
 use tenure_core::node::output::{Failure, Reply};
-use tenure_core::protocol::answer::{Answer, Refusal, Taken};
-use tenure_core::protocol::command::{Client as Named, Life};
+use tenure_core::protocol::answer::{Answer, Refusal, TakenGrant};
+use tenure_core::protocol::command::{Lifetime, RetryIdentity as Named};
 use tenure_core::protocol::key::Key;
 use tenure_core::query::{LockView, Verdict};
 
@@ -21,7 +21,7 @@ const ELSEWHERE_AFTER: Nanos = 20 * MS;
 
 impl Client {
     /// An answer arrived. The client reacts, and shows it to the checkers.
-    pub fn told(&mut self, tag: Tag, reply: &Reply, scene: &mut Scene<'_>) {
+    pub fn told(&mut self, tag: Tag, reply: &Reply, scene: &mut ClientContext<'_>) {
         self.rand.at(scene.now);
         let Some(attempt) = self.attempts.get(&tag.request).copied() else {
             return;
@@ -57,7 +57,7 @@ impl Client {
                 self.read(view, (attempt.told, *slot), scene);
                 let fences = view.holders.iter().map(|holder| holder.fence).collect();
                 if let Some(op) = self.finish(attempt.op, scene) {
-                    self.note_call(&view.key, &op, Told::Read { fences }, scene);
+                    self.note_call(&view.key, &op, CallOutcome::Read { fences }, scene);
                 }
             }
             Reply::Verdict { verdict, slot, .. } => {
@@ -89,7 +89,7 @@ impl Client {
     }
 
     /// An answer to a request that began after another answer comes later in the log.
-    fn note_order(&self, id: u64, slot: Slot, scene: &mut Scene<'_>) {
+    fn note_order(&self, id: u64, slot: Slot, scene: &mut ClientContext<'_>) {
         if let Some(op) = self.ops.get(&id) {
             scene.checkers.errors.check(
                 slot > op.told,
@@ -100,7 +100,7 @@ impl Client {
     }
 
     /// Reports a call to the linearizability checker, which does not see the log.
-    fn note_call(&self, key: &Key, op: &Op, told: Told, scene: &mut Scene<'_>) {
+    fn note_call(&self, key: &Key, op: &Op, told: CallOutcome, scene: &mut ClientContext<'_>) {
         scene.checkers.calls.on_answer(Call {
             client: self.index,
             key: key.clone(),
@@ -110,12 +110,17 @@ impl Client {
         });
     }
 
-    pub(super) fn finish(&mut self, id: u64, scene: &mut Scene<'_>) -> Option<Op> {
+    pub(super) fn finish(&mut self, id: u64, scene: &mut ClientContext<'_>) -> Option<Op> {
         self.acked += 1;
         self.forget(id, scene)
     }
 
-    pub(super) fn read(&mut self, view: &LockView, slots: (Slot, Slot), scene: &mut Scene<'_>) {
+    pub(super) fn read(
+        &mut self,
+        view: &LockView,
+        slots: (Slot, Slot),
+        scene: &mut ClientContext<'_>,
+    ) {
         scene.marks.hit(Mark::ReadAnswered);
         scene
             .marks
@@ -142,7 +147,13 @@ impl Client {
 
     /// A client asked whether a grant holds. The answer must agree with the log, and show no grant
     /// to a client with a forged proof.
-    fn verified(&mut self, id: u64, verdict: &Verdict, slots: (Slot, Slot), scene: &mut Scene<'_>) {
+    fn verified(
+        &mut self,
+        id: u64,
+        verdict: &Verdict,
+        slots: (Slot, Slot),
+        scene: &mut ClientContext<'_>,
+    ) {
         scene.marks.hit(Mark::Verified);
         let checkers = &mut *scene.checkers;
         let (reads, errors) = (&checkers.history.reads, &mut checkers.errors);
@@ -151,17 +162,17 @@ impl Client {
             return;
         };
         errors.check(
-            !matches!(op.doing, Doing::Forge) || verdict.held.is_none(),
+            !matches!(op.doing, OpKind::Forge) || verdict.held.is_none(),
             "only a client with the proof releases",
             || format!("a forged token was answered {verdict:?}"),
         );
         let local = self.clock.read(scene.now).as_nanos() + errors.clock_slack;
-        let (Doing::Verify { until }, None) = (&op.doing, &verdict.held) else {
+        let (OpKind::Verify { until }, None) = (&op.doing, &verdict.held) else {
             return;
         };
         // If the client believed in the grant when it asked and still does, the grant held in
         // between.
-        let held = |held: &super::Held| {
+        let held = |held: &super::HeldGrant| {
             held.fence == verdict.fence && held.until > local && !held.releasing
         };
         let is_taken = checkers.beliefs.is_taken(ZONE, verdict.fence);
@@ -177,7 +188,7 @@ impl Client {
         id: u64,
         answer: &Answer,
         (token, slot): (Option<Token>, Slot),
-        scene: &mut Scene<'_>,
+        scene: &mut ClientContext<'_>,
     ) {
         let Some(op) = self.ops.get_mut(&id) else {
             return;
@@ -192,12 +203,12 @@ impl Client {
             return;
         };
         self.note_answer(&op, answer, scene);
-        if let Doing::Convert(change) = &op.doing {
+        if let OpKind::Convert(change) = &op.doing {
             self.converted(change, (answer, token), op.first_sent, scene);
         }
         let errors = &mut scene.checkers.errors;
         errors.check(
-            !matches!(op.doing, Doing::Forge) || matches!(answer, Answer::Refused(_)),
+            !matches!(op.doing, OpKind::Forge) || matches!(answer, Answer::Refused(_)),
             "only a client with the proof releases",
             || format!("a forged proof was answered {answer:?}"),
         );
@@ -205,7 +216,7 @@ impl Client {
             Answer::Granted(grant) => {
                 scene.marks.hit(Mark::Granted);
                 match token {
-                    Some(_) if matches!(op.doing, Doing::Convert(_)) => {}
+                    Some(_) if matches!(op.doing, OpKind::Convert(_)) => {}
                     Some(token) => self.taken(grant, token, op.first_sent, scene),
                     None => errors.broken("a grant has its token", grant.fence.to_string()),
                 }
@@ -245,7 +256,7 @@ impl Client {
         }
     }
 
-    fn note_answer(&mut self, op: &Op, answer: &Answer, scene: &mut Scene<'_>) {
+    fn note_answer(&mut self, op: &Op, answer: &Answer, scene: &mut ClientContext<'_>) {
         match (answer, &op.request.ask) {
             // Of a re-entrant grant only the first entry counts as a grant, and only the last
             // release as a release.
@@ -254,28 +265,28 @@ impl Client {
             (Answer::Granted(grant), _) => {
                 let op = &self.since_first_asked(op, grant);
                 for part in grant.parts.iter() {
-                    let told = Told::Granted {
+                    let told = CallOutcome::Granted {
                         fence: grant.fence,
                         mode: part.mode,
-                        kept: grant.life == Life::Static && grant.remaining_ms.is_none(),
+                        kept: grant.life == Lifetime::Static && grant.remaining_ms.is_none(),
                     };
                     self.note_call(&part.key, op, told, scene);
                 }
             }
-            (Answer::Converted { .. }, _) if matches!(op.doing, Doing::Keep) => {}
-            (Answer::Converted { fence }, Ask::Convert(convert)) => {
+            (Answer::Converted { .. }, _) if matches!(op.doing, OpKind::Keep) => {}
+            (Answer::Converted { fence }, ClientRequest::Convert(convert)) => {
                 for part in convert.parts.iter() {
                     let (fence, mode) = (*fence, part.mode);
-                    self.note_call(&part.key, op, Told::Converted { fence, mode }, scene);
+                    self.note_call(&part.key, op, CallOutcome::Converted { fence, mode }, scene);
                 }
             }
             (
                 Answer::Released { fence, .. } | Answer::Transferred { fence, .. },
-                Ask::Release { proof, .. } | Ask::Transfer { proof, .. },
+                ClientRequest::Release { proof, .. } | ClientRequest::Transfer { proof, .. },
             ) => {
                 let fence = *fence;
                 let already = matches!(answer, Answer::Released { already: true, .. });
-                let told = || Told::Released { fence, already };
+                let told = || CallOutcome::Released { fence, already };
                 let held = self.held.iter().find(|held| held.fence == fence);
                 match held {
                     Some(held) => {
@@ -288,12 +299,17 @@ impl Client {
             }
             (
                 Answer::Completed { .. } | Answer::AttemptFailed { .. },
-                Ask::Complete { proof }
-                | Ask::FailAttempt { proof }
-                | Ask::ReportFailure { proof, .. },
+                ClientRequest::Complete { proof }
+                | ClientRequest::FailAttempt { proof }
+                | ClientRequest::ReportFailure { proof, .. },
             ) => {
                 let (fence, already) = (proof.fence, false);
-                self.note_call(&proof.key, op, Told::Released { fence, already }, scene);
+                self.note_call(
+                    &proof.key,
+                    op,
+                    CallOutcome::Released { fence, already },
+                    scene,
+                );
             }
             (_, _) => {}
         }
@@ -303,7 +319,7 @@ impl Client {
         &mut self,
         fence: Fence,
         (until, slot): (u64, Slot),
-        scene: &mut Scene<'_>,
+        scene: &mut ClientContext<'_>,
     ) {
         let until_true = self.believed(scene, until);
         if let Some(held) = self.held.iter_mut().find(|held| held.fence == fence)
@@ -325,9 +341,9 @@ impl Client {
     fn kept_alive(
         &mut self,
         id: SessionId,
-        taken: &[Taken],
+        taken: &[TakenGrant],
         (first_sent, ttl_ms, slot): (u64, u64, Slot),
-        scene: &mut Scene<'_>,
+        scene: &mut ClientContext<'_>,
     ) {
         scene.marks.hit(Mark::KeptAlive);
         if !self.lives_in(id) {
@@ -339,7 +355,10 @@ impl Client {
         };
         let until = |ms| first_sent.saturating_add(belief_ns(ms));
         session.until = session.until.max(until(ttl_ms));
-        let mine = self.held.iter().filter(|held| held.life == Life::Session);
+        let mine = self
+            .held
+            .iter()
+            .filter(|held| held.life == Lifetime::Session);
         let fences: Vec<Fence> = mine.map(|held| held.fence).collect();
         for fence in fences {
             // The client may believe in a revoked grant until its end.
@@ -355,7 +374,7 @@ impl Client {
         ttl_ms: u64,
         secret: Option<Token>,
         first_sent: u64,
-        scene: &mut Scene<'_>,
+        scene: &mut ClientContext<'_>,
     ) {
         scene.marks.hit(Mark::SessionOpened);
         // The server may have lost the connection to this client since it opened the session. Until
@@ -374,11 +393,11 @@ impl Client {
         self.open_seqs.clear();
         let pause_ms = grace_ms.map_or(ttl_ms / 4, |_| 0);
         let at = scene.now + pause_ms * 1_000_000;
-        let why = Why::KeepAlive;
-        scene.acts.push(Act::Wake { at, why });
+        let why = WakeReason::KeepAlive;
+        scene.acts.push(ClientAction::Wake { at, why });
     }
 
-    fn session_closed(&mut self, session: SessionId, scene: &mut Scene<'_>) {
+    fn session_closed(&mut self, session: SessionId, scene: &mut ClientContext<'_>) {
         scene.marks.hit(Mark::SessionClosed);
         if self.lives_in(session) {
             self.session_over(scene);
@@ -386,13 +405,16 @@ impl Client {
     }
 
     /// The session has ended, with all its grants and requests.
-    fn session_over(&mut self, scene: &mut Scene<'_>) {
+    fn session_over(&mut self, scene: &mut ClientContext<'_>) {
         self.session = None;
-        let mine = self.held.iter().filter(|held| held.life == Life::Session);
+        let mine = self
+            .held
+            .iter()
+            .filter(|held| held.life == Lifetime::Session);
         for held in mine {
             scene.checkers.beliefs.on_stopped(ZONE, held.fence);
         }
-        self.held.retain(|held| held.life != Life::Session);
+        self.held.retain(|held| held.life != Lifetime::Session);
         let named = |op: &Op| matches!(op.request.client, Named::Session { .. });
         let ended: Vec<u64> = self
             .ops
@@ -424,15 +446,15 @@ impl Client {
         });
     }
 
-    fn refused(&mut self, op: &Op, refusal: &Refusal, scene: &mut Scene<'_>) {
+    fn refused(&mut self, op: &Op, refusal: &Refusal, scene: &mut ClientContext<'_>) {
         let errors = &mut scene.checkers.errors;
         let local = self.clock.read(scene.now).as_nanos() + errors.clock_slack;
         match (&op.doing, refusal) {
             (
-                Doing::Renew { fence } | Doing::Release { fence } | Doing::Transfer { fence },
+                OpKind::Renew { fence } | OpKind::Release { fence } | OpKind::Transfer { fence },
                 Refusal::NotHeld,
             ) => {
-                let believes = |held: &super::Held| {
+                let believes = |held: &super::HeldGrant| {
                     held.fence == *fence && held.until > local && !held.releasing
                 };
                 errors.check(
@@ -443,13 +465,13 @@ impl Client {
                 );
                 self.held.retain(|held| held.fence != *fence);
             }
-            (Doing::Acquire(_), Refusal::Cancelled) => self.is_cancelled(op, errors),
-            (Doing::Open, Refusal::SessionGone) => {}
+            (OpKind::Acquire(_), Refusal::Cancelled) => self.is_cancelled(op, errors),
+            (OpKind::Open, Refusal::SessionGone) => {}
             (_, Refusal::SessionGone | Refusal::SessionKilled) => {
                 self.session_refused(op, refusal, local, scene);
             }
             (
-                Doing::Transfer { fence },
+                OpKind::Transfer { fence },
                 Refusal::Held { .. }
                 | Refusal::NoSuchTicket
                 | Refusal::Entered { .. }
@@ -460,10 +482,10 @@ impl Client {
                 scene.marks.hit(Mark::NotHandedOn);
                 self.not_transferred(*fence, scene);
             }
-            (Doing::Configure, Refusal::ConfigMoved { now }) => {
+            (OpKind::Configure, Refusal::ConfigMoved { now }) => {
                 self.config_seen = self.config_seen.max(now.change);
             }
-            (Doing::Forge, _) => {}
+            (OpKind::Forge, _) => {}
             (_, Refusal::Forgotten) => errors.broken(
                 "a retry gets its answer",
                 format!("client {}: {:?} was forgotten", self.index, op.doing),
@@ -473,10 +495,18 @@ impl Client {
     }
 
     /// The client was told that its session is gone.
-    fn session_refused(&mut self, op: &Op, refusal: &Refusal, local: u64, scene: &mut Scene<'_>) {
+    fn session_refused(
+        &mut self,
+        op: &Op,
+        refusal: &Refusal,
+        local: u64,
+        scene: &mut ClientContext<'_>,
+    ) {
         let errors = &mut scene.checkers.errors;
         let named = match (&op.request.ask, op.request.client) {
-            (Ask::KeepAlive { session } | Ask::CloseSession { session }, _) => Some(*session),
+            (ClientRequest::KeepAlive { session } | ClientRequest::CloseSession { session }, _) => {
+                Some(*session)
+            }
             (_, Named::Session { id, .. }) => Some(id),
             (_, Named::None | Named::Key(_)) => None,
         };
@@ -502,11 +532,11 @@ impl Client {
         self.session_over(scene);
     }
 
-    fn failed(&mut self, id: u64, failure: &Failure, scene: &mut Scene<'_>) {
+    fn failed(&mut self, id: u64, failure: &Failure, scene: &mut ClientContext<'_>) {
         let Some(op) = self.ops.get(&id) else {
             return;
         };
-        let forged = matches!(op.doing, Doing::Forge);
+        let forged = matches!(op.doing, OpKind::Forge);
         let errors = &mut scene.checkers.errors;
         match failure {
             Failure::BadProof => {
@@ -539,7 +569,7 @@ impl Client {
             Failure::Busy => {
                 scene.marks.hit(Mark::AnsweredBusy);
                 // A server accepts few watches. Clients that insist would keep each other waiting.
-                if matches!(op.request.ask, Ask::Watch(_)) {
+                if matches!(op.request.ask, ClientRequest::Watch(_)) {
                     self.finish(id, scene);
                     return;
                 }
@@ -554,9 +584,9 @@ impl Client {
                 // Another server may be ready: the client asks it soon, without waiting for its
                 // patience to end.
                 let attempts = op.sent;
-                scene.acts.push(Act::Wake {
+                scene.acts.push(ClientAction::Wake {
                     at: scene.now + ELSEWHERE_AFTER,
-                    why: Why::Retry { op: id, attempts },
+                    why: WakeReason::Retry { op: id, attempts },
                 });
             }
             Failure::Late { slot } => return self.on_late(id, *slot, scene),

@@ -2,17 +2,17 @@
 //! asks, it relies only on what both modes allow, because the conversion may take effect long
 //! before the answer arrives.
 
-use super::operation::{Doing, Op};
-use super::{Act, Client, Held, Scene, Why, ZONE, belief_ns};
+use super::operation::{Op, OpKind};
+use super::{Client, ClientAction, ClientContext, HeldGrant, WakeReason, ZONE, belief_ns};
 use crate::Nanos;
 use crate::check::locks::converted;
 use crate::scenario::MS;
 use tenure_core::base::ids::Fence;
-use tenure_core::node::input::{Ask, Convert, Token};
+use tenure_core::node::input::{ClientRequest, Convert, Token};
 use tenure_core::protocol::answer::{Answer, Grant, Refusal};
-use tenure_core::protocol::command::{Life, Mode};
+use tenure_core::protocol::command::{Lifetime, Mode};
 use tenure_core::protocol::key::KeyKind;
-use tenure_core::protocol::lock_set::{Part, Parts};
+use tenure_core::protocol::lock_set::{LockSet, Part};
 
 /// The modes that are converted into each other, from the weakest to the strongest.
 const LADDER: [Mode; 4] = [
@@ -31,13 +31,13 @@ const RENEW_AFTER: Nanos = 100 * MS;
 
 /// A grant and the modes to which the client asked to convert it.
 #[derive(Clone, Debug)]
-pub(super) struct Change {
-    held: Held,
-    to: Parts,
+pub(super) struct Conversion {
+    held: HeldGrant,
+    to: LockSet,
 }
 
-impl Change {
-    pub(super) const fn keys(&self) -> &Parts {
+impl Conversion {
+    pub(super) const fn keys(&self) -> &LockSet {
         &self.to
     }
 
@@ -48,15 +48,15 @@ impl Change {
 
 /// Whether a grant may be converted: it is for plain locks, not re-entrant, and ends with its lease
 /// or session, so that no grant is left if the result stays unknown.
-fn is_convertible(held: &Held) -> bool {
-    let ends = matches!(held.life, Life::Lease { .. } | Life::Session);
+fn is_convertible(held: &HeldGrant) -> bool {
+    let ends = matches!(held.life, Lifetime::Lease { .. } | Lifetime::Session);
     let is_plain = held.parts.iter().all(|it| it.key.kind() == KeyKind::Plain);
     ends && is_plain && held.entries == 0 && !held.releasing && !held.forgotten
 }
 
 impl Client {
     /// Converts a held lock from time to time. Returns whether it did.
-    pub(super) fn converts(&mut self, scene: &mut Scene<'_>) -> bool {
+    pub(super) fn converts(&mut self, scene: &mut ClientContext<'_>) -> bool {
         if !self.converter.chance(self.knobs.convert_ppm) {
             return false;
         }
@@ -84,7 +84,7 @@ impl Client {
         }
         let to = converted(&held.parts, &part);
         let proof = &held.proof;
-        let ask = Ask::Convert(Convert {
+        let ask = ClientRequest::Convert(Convert {
             parts: to.clone(),
             fence: held.fence,
             session: proof.session,
@@ -93,20 +93,20 @@ impl Client {
             wait_ms,
         });
         let name = self.name();
-        let change = Change { held, to };
-        self.start(Doing::Convert(Box::new(change)), name, ask, scene);
+        let change = Conversion { held, to };
+        self.start(OpKind::Convert(Box::new(change)), name, ask, scene);
         true
     }
 
     /// While a conversion waits, asks for the modes that the client has already. That changes
     /// nothing, whatever happens to the other request. Returns whether it did.
-    fn keeps(&mut self, scene: &mut Scene<'_>) -> bool {
+    fn keeps(&mut self, scene: &mut ClientContext<'_>) -> bool {
         let waiting = self.ops.values().find_map(|op| match &op.doing {
-            Doing::Convert(change) if op.ticket.is_some() => Some(change.held.clone()),
+            OpKind::Convert(change) if op.ticket.is_some() => Some(change.held.clone()),
             _ => None,
         });
         let Some(held) = waiting else { return false };
-        let ask = Ask::Convert(Convert {
+        let ask = ClientRequest::Convert(Convert {
             parts: held.parts,
             fence: held.fence,
             session: held.proof.session,
@@ -115,7 +115,7 @@ impl Client {
             wait_ms: 0,
         });
         let name = self.name();
-        self.start(Doing::Keep, name, ask, scene);
+        self.start(OpKind::Keep, name, ask, scene);
         true
     }
 
@@ -144,7 +144,7 @@ impl Client {
         }
     }
 
-    fn has_less_from_now(&self, held: &Held, part: &Part, scene: &mut Scene<'_>) {
+    fn has_less_from_now(&self, held: &HeldGrant, part: &Part, scene: &mut ClientContext<'_>) {
         let checkers = &mut *scene.checkers;
         checkers.beliefs.on_less((ZONE, held.fence), part);
         let less = (held.fence, part.mode);
@@ -156,23 +156,23 @@ impl Client {
     /// Whether a grant is being converted.
     pub(super) fn is_converting(&self, fence: Fence) -> bool {
         let is_it =
-            |op: &Op| matches!(&op.doing, Doing::Convert(change) if change.held.fence == fence);
+            |op: &Op| matches!(&op.doing, OpKind::Convert(change) if change.held.fence == fence);
         self.ops.values().any(is_it)
     }
 
     /// Renews a grant after its conversion.
-    pub(super) fn renew_converted(&self, fence: Fence, scene: &mut Scene<'_>) {
+    pub(super) fn renew_converted(&self, fence: Fence, scene: &mut ClientContext<'_>) {
         if self.is_converting(fence) {
-            let (at, why) = (scene.now + RENEW_AFTER, Why::Renew { fence });
-            scene.acts.push(Act::Wake { at, why });
+            let (at, why) = (scene.now + RENEW_AFTER, WakeReason::Renew { fence });
+            scene.acts.push(ClientAction::Wake { at, why });
         }
     }
 
     /// The client closes its session, which also ends the grants that are being converted.
-    pub(super) fn stop_converting(&self, scene: &mut Scene<'_>) {
+    pub(super) fn stop_converting(&self, scene: &mut ClientContext<'_>) {
         for op in self.ops.values() {
-            if let Doing::Convert(change) = &op.doing
-                && change.held.life == Life::Session
+            if let OpKind::Convert(change) = &op.doing
+                && change.held.life == Lifetime::Session
             {
                 scene.checkers.beliefs.on_stopped(ZONE, change.held.fence);
             }
@@ -182,10 +182,10 @@ impl Client {
     /// A conversion was answered, and the client believes in its result.
     pub(super) fn converted(
         &mut self,
-        change: &Change,
+        change: &Conversion,
         (answer, token): (&Answer, Option<Token>),
         first_sent: u64,
-        scene: &mut Scene<'_>,
+        scene: &mut ClientContext<'_>,
     ) {
         let held = &change.held;
         match answer {
@@ -221,21 +221,21 @@ impl Client {
     }
 
     /// Whether the grant's session, if it lives with one, is still open for the client.
-    fn lives_on(&self, held: &Held) -> bool {
+    fn lives_on(&self, held: &HeldGrant) -> bool {
         let session = self.session.as_ref().filter(|session| !session.closing);
         let is_its = session.is_some_and(|session| Some(session.id) == held.proof.session);
-        held.life != Life::Session || is_its
+        held.life != Lifetime::Session || is_its
     }
 
     /// The client has a new grant, for the remaining life of the old one.
     fn has_more(
         &mut self,
-        held: &Held,
+        held: &HeldGrant,
         (grant, token): (&Grant, Token),
         first_sent: u64,
-        scene: &mut Scene<'_>,
+        scene: &mut ClientContext<'_>,
     ) {
-        if held.life == Life::Session {
+        if held.life == Lifetime::Session {
             return self.hold(grant, token, first_sent, scene);
         }
         let left = grant.remaining_ms.map_or(0, belief_ns);
@@ -244,7 +244,7 @@ impl Client {
     }
 
     /// The client has the same grant, with these parts.
-    fn has_still(&mut self, held: &Held, parts: &Parts, scene: &mut Scene<'_>) {
+    fn has_still(&mut self, held: &HeldGrant, parts: &LockSet, scene: &mut ClientContext<'_>) {
         if !self.lives_on(held) {
             return;
         }
@@ -252,7 +252,7 @@ impl Client {
         let (errors, beliefs) = (&mut scene.checkers.errors, &mut scene.checkers.beliefs);
         let place = (ZONE, held.fence);
         beliefs.on_held(scene.now, self.index, (place, parts), until, errors);
-        self.held.push(Held {
+        self.held.push(HeldGrant {
             parts: parts.clone(),
             ..held.clone()
         });

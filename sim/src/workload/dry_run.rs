@@ -1,13 +1,13 @@
 //! A client that asks for a dry run before it sends a similar request, and that lists locks.
 
-use super::operation::Doing;
-use super::{Client, Scene, ZONE};
+use super::operation::OpKind;
+use super::{Client, ClientContext, ZONE};
 use crate::run::coverage::Mark;
 use bytes::Bytes;
 use tenure_core::base::ids::{Boot, NodeId, Slot};
-use tenure_core::node::input::{Ask, Query};
+use tenure_core::node::input::{ClientRequest, Query};
 use tenure_core::protocol::command::{
-    Client as Named, Command, CommandId, Convert, Operation, Validity,
+    Command, CommandId, Convert, Operation, RetryIdentity as Named, Validity,
 };
 use tenure_core::query::{DryRun, Listing, Page};
 
@@ -22,32 +22,32 @@ const COMMAND_ID: CommandId = CommandId {
 const LISTED: usize = 64;
 
 /// The log operation of a request, for the checkers.
-fn operation(ask: &Ask) -> Option<Operation> {
+fn operation(ask: &ClientRequest) -> Option<Operation> {
     Some(match ask.clone() {
-        Ask::Acquire(acquire) => Operation::Acquire(acquire),
-        Ask::Release { proof, all } => Operation::Release {
+        ClientRequest::Acquire(acquire) => Operation::Acquire(acquire),
+        ClientRequest::Release { proof, all } => Operation::Release {
             key: proof.key,
             fence: proof.fence,
             all,
         },
-        Ask::Transfer { proof, to } => Operation::Transfer {
+        ClientRequest::Transfer { proof, to } => Operation::Transfer {
             key: proof.key,
             fence: proof.fence,
             to,
         },
-        Ask::Convert(convert) => Operation::Convert(Convert {
+        ClientRequest::Convert(convert) => Operation::Convert(Convert {
             fence: convert.fence,
             parts: convert.parts,
             wait_ms: convert.wait_ms,
         }),
-        Ask::Complete { proof } => Operation::Complete {
+        ClientRequest::Complete { proof } => Operation::Complete {
             key: proof.key,
             fence: proof.fence,
         },
-        Ask::Cancel { ticket } => Operation::Cancel { ticket },
-        Ask::CloseSession { session } => Operation::CloseSession { session },
-        Ask::Force(force) => Operation::Force(force),
-        Ask::Kill(kill) => Operation::Kill(kill),
+        ClientRequest::Cancel { ticket } => Operation::Cancel { ticket },
+        ClientRequest::CloseSession { session } => Operation::CloseSession { session },
+        ClientRequest::Force(force) => Operation::Force(force),
+        ClientRequest::Kill(kill) => Operation::Kill(kill),
         _ => return None,
     })
 }
@@ -55,8 +55,13 @@ fn operation(ask: &Ask) -> Option<Operation> {
 impl Client {
     /// Asks for a dry run before one request in eight. Nothing is drawn for that, so the other
     /// draws of a seed stay the same.
-    pub(super) fn asks_first(&mut self, doing: &Doing, ask: &Ask, scene: &mut Scene<'_>) {
-        if scene.draining || matches!(doing, Doing::Forge) || !self.numbers.is_multiple_of(8) {
+    pub(super) fn asks_first(
+        &mut self,
+        doing: &OpKind,
+        ask: &ClientRequest,
+        scene: &mut ClientContext<'_>,
+    ) {
+        if scene.draining || matches!(doing, OpKind::Forge) || !self.numbers.is_multiple_of(8) {
             return;
         }
         let Some(operation) = operation(ask) else {
@@ -74,8 +79,8 @@ impl Client {
         scene.checkers.history.on_asked_first(&command);
         let ask = Box::new(ask.clone());
         let is_stale = false;
-        let ask = Ask::Explain { ask, is_stale };
-        self.start(Doing::Explain(Box::new(command)), client, ask, scene);
+        let ask = ClientRequest::Explain { ask, is_stale };
+        self.start(OpKind::Explain(Box::new(command)), client, ask, scene);
     }
 
     /// A dry run was answered.
@@ -84,7 +89,7 @@ impl Client {
         op: u64,
         outcome: &DryRun,
         (began, slot): (Slot, Slot),
-        scene: &mut Scene<'_>,
+        scene: &mut ClientContext<'_>,
     ) {
         let Some(op) = self.finish(op, scene) else {
             return;
@@ -95,20 +100,20 @@ impl Client {
             "a read sees what was answered before it",
             || format!("{outcome:?} at {slot}, answers had spoken of {began}"),
         );
-        if let Doing::Explain(command) = &op.doing {
+        if let OpKind::Explain(command) = &op.doing {
             let (history, errors) = (&mut checkers.history, &mut checkers.errors);
             history.on_foretold((slot, command), outcome, errors, scene.marks);
         }
     }
 
-    pub(super) fn list(&mut self, scene: &mut Scene<'_>) {
+    pub(super) fn list(&mut self, scene: &mut ClientContext<'_>) {
         let limit = LISTED;
         let listing = Listing {
             limit,
             ..Listing::default()
         };
-        let ask = Ask::Read(Query::List(listing));
-        self.start(Doing::Inspect, Named::None, ask, scene);
+        let ask = ClientRequest::Read(Query::List(listing));
+        self.start(OpKind::Inspect, Named::None, ask, scene);
     }
 
     /// A page of a list was answered. Each of its locks is checked like a single read.
@@ -117,7 +122,7 @@ impl Client {
         op: u64,
         page: &Page,
         slots: (Slot, Slot),
-        scene: &mut Scene<'_>,
+        scene: &mut ClientContext<'_>,
     ) {
         scene.marks.sometimes(page.locks.len() > 1, Mark::Listed);
         let keys = page.locks.iter().map(|lock| &lock.key);

@@ -1,13 +1,13 @@
 //! A client that, as an operator, takes locks from others and ends their sessions; and a client
 //! that loses locks that way.
 
-use super::operation::Doing;
-use super::{Client, Scene, ZONE};
+use super::operation::OpKind;
+use super::{Client, ClientContext, ZONE};
 use crate::run::coverage::Mark;
 use tenure_core::base::ids::{Fence, SessionId};
-use tenure_core::node::input::Ask;
-use tenure_core::protocol::answer::Taken;
-use tenure_core::protocol::command::{Cause, Client as Named, Force, Kill};
+use tenure_core::node::input::ClientRequest;
+use tenure_core::protocol::answer::TakenGrant;
+use tenure_core::protocol::command::{Cause, Force, Kill, RetryIdentity as Named};
 use tenure_core::protocol::key::Key;
 
 /// How often an operator ends the session of a grant instead of the grant.
@@ -20,7 +20,7 @@ impl Client {
     /// Takes a grant that the client saw, which may have ended since, or one of its own. If the
     /// grant belongs to a session, the client sometimes ends the session instead. Returns whether
     /// it did.
-    pub(super) fn takes(&mut self, scene: &mut Scene<'_>) -> bool {
+    pub(super) fn takes(&mut self, scene: &mut ClientContext<'_>) -> bool {
         if self.knobs.force_ppm == 0 || !self.taker.chance(self.knobs.force_ppm) {
             return false;
         }
@@ -32,7 +32,7 @@ impl Client {
             reason: "for a test".to_owned(),
         };
         let (doing, ask) = match session.filter(|_| self.taker.chance(KILL_PPM)) {
-            Some(session) => (Doing::Kill, Ask::Kill(Kill { session, cause })),
+            Some(session) => (OpKind::Kill, ClientRequest::Kill(Kill { session, cause })),
             None => {
                 let force = Force {
                     key,
@@ -40,7 +40,7 @@ impl Client {
                     after_ms: self.after_ms(),
                     cause,
                 };
-                (Doing::Force, Ask::Force(force))
+                (OpKind::Force, ClientRequest::Force(force))
             }
         };
         let name = Named::Key(self.request_id());
@@ -65,7 +65,7 @@ impl Client {
     }
 
     /// A keep-alive tells which grants of the session operators took or revoked.
-    pub(super) fn taken_away(&mut self, taken: &[Taken], scene: &mut Scene<'_>) {
+    pub(super) fn taken_away(&mut self, taken: &[TakenGrant], scene: &mut ClientContext<'_>) {
         if let Some(session) = &mut self.session {
             session.taken = taken.to_vec();
         }

@@ -1,17 +1,17 @@
 //! A client that sets limits and claims their permits, and that pushes items and works on them.
 //! Limits count claims and channels together, so that each waits for the other.
 
-use super::operation::{Doing, Op};
-use super::{Client, Scene};
+use super::operation::{Op, OpKind};
+use super::{Client, ClientContext};
 use crate::Nanos;
 use crate::scenario::MS;
 use bytes::Bytes;
 use tenure_core::base::ids::ItemId;
-use tenure_core::node::input::{Ask, Proof};
+use tenure_core::node::input::{ClientRequest, Proof};
 use tenure_core::protocol::answer::Answer;
-use tenure_core::protocol::command::{Client as Named, Life, Mode};
+use tenure_core::protocol::command::{Lifetime, Mode, RetryIdentity as Named};
 use tenure_core::protocol::key::{Key, Value};
-use tenure_core::protocol::lock_set::{Part, Parts};
+use tenure_core::protocol::lock_set::{LockSet, Part};
 use tenure_core::query::{ChannelOrder, Group, Selector};
 
 const QUEUES: [&str; 2] = ["deploys", "mail"];
@@ -33,19 +33,19 @@ const MAX_HIGHEST: u64 = 4;
 /// How long a client waits between two requests for items, at the end of a run.
 const POLL: Nanos = 300 * MS;
 /// The lease of an item at the end of a run.
-const LAST_LEASE: Life = Life::Lease { ttl_ms: 1_000 };
+const LAST_LEASE: Lifetime = Lifetime::Lease { ttl_ms: 1_000 };
 
 fn channel(queue: &str, pairs: Option<&Key>) -> Key {
     Key::channel(queue, pairs).expect("these are the names of a channel")
 }
 
-fn next_item(queue: &str, selector: Option<&Selector>, order: ChannelOrder) -> Parts {
-    Parts::next_item(queue, selector, order).expect("this is the name of a queue")
+fn next_item(queue: &str, selector: Option<&Selector>, order: ChannelOrder) -> LockSet {
+    LockSet::next_item(queue, selector, order).expect("this is the name of a queue")
 }
 
 impl Client {
     /// Does something with limits or work queues.
-    pub(super) fn work(&mut self, scene: &mut Scene<'_>) {
+    pub(super) fn work(&mut self, scene: &mut ClientContext<'_>) {
         match self.rand.below(100) {
             0..12 => self.change_limit(scene),
             12..40 => self.push(scene),
@@ -58,19 +58,19 @@ impl Client {
         all[self.rand.index(all.len())]
     }
 
-    fn change_limit(&mut self, scene: &mut Scene<'_>) {
+    fn change_limit(&mut self, scene: &mut ClientContext<'_>) {
         let (name, group, lowest) = self.one_of(&LIMITS);
         let name = name.to_owned();
         let ask = if self.rand.chance(100_000) {
-            Ask::RemoveLimit { name }
+            ClientRequest::RemoveLimit { name }
         } else {
             let group = Group::from_text(group).expect("this is a group");
             let max = self.rand.range(lowest, MAX_HIGHEST) as u32;
             let max = self.rand.chance(900_000).then_some(max);
-            Ask::SetLimit { name, group, max }
+            ClientRequest::SetLimit { name, group, max }
         };
         let name = Named::Key(self.request_id());
-        self.start(Doing::Write, name, ask, scene);
+        self.start(OpKind::Write, name, ask, scene);
     }
 
     /// Any repository, and a further pair with one of these values.
@@ -81,7 +81,7 @@ impl Client {
     }
 
     /// A claim for limits, sometimes with one of the locks that other claims compete for.
-    fn any_limited(&mut self) -> Option<Parts> {
+    fn any_limited(&mut self) -> Option<LockSet> {
         let permits = self.one_of(&[1, 1, 1, 2]);
         let key = self.any_pairs("user", &USERS).limited(permits).ok()?;
         let mode = Mode::Shared;
@@ -91,10 +91,10 @@ impl Client {
             parts.push(Part { key, mode });
         }
         let is_busy = parts.iter().any(|part| self.is_busy_with(&part.key));
-        Parts::new(parts).ok().filter(|_| !is_busy)
+        LockSet::new(parts).ok().filter(|_| !is_busy)
     }
 
-    fn any_item(&mut self) -> Parts {
+    fn any_item(&mut self) -> LockSet {
         let selector = self.rand.chance(300_000).then(|| {
             let text = format!("repo = {:?}", self.one_of(&REPOS));
             Selector::parse(&text).expect("this is a selector")
@@ -103,13 +103,13 @@ impl Client {
         next_item(queue, selector.as_ref(), order)
     }
 
-    fn push(&mut self, scene: &mut Scene<'_>) {
+    fn push(&mut self, scene: &mut ClientContext<'_>) {
         if self.is_closing() {
             return;
         }
         let pairs = self.any_pairs("part", &["front", "back"]);
         let is_delayed = self.rand.chance(150_000);
-        let ask = Ask::Push {
+        let ask = ClientRequest::Push {
             channel: channel(self.one_of(&QUEUES), Some(&pairs)),
             // Each push has its own data, by which the checkers recognize it.
             data: Bytes::from(format!("client-{}/{}", self.index, self.numbers)),
@@ -120,22 +120,22 @@ impl Client {
             retries_last: self.rand.chance(300_000),
         };
         let name = self.name();
-        self.start(Doing::Write, name, ask, scene);
+        self.start(OpKind::Write, name, ask, scene);
     }
 
     /// The request by which a worker ends its attempt at an item.
-    pub(super) fn reporting(&mut self, proof: Proof, is_draining: bool) -> Ask {
+    pub(super) fn reporting(&mut self, proof: Proof, is_draining: bool) -> ClientRequest {
         match self.rand.below(100) {
-            0..10 if !is_draining => Ask::FailAttempt { proof },
-            10..20 if !is_draining => Ask::fail_attempt(proof, Some(3), "no disk".into()),
-            20..30 if !is_draining => Ask::release(proof),
-            _ => Ask::Complete { proof },
+            0..10 if !is_draining => ClientRequest::FailAttempt { proof },
+            10..20 if !is_draining => ClientRequest::fail_attempt(proof, Some(3), "no disk".into()),
+            20..30 if !is_draining => ClientRequest::release(proof),
+            _ => ClientRequest::Complete { proof },
         }
     }
 
     /// At the end of a run, asks the queues in turn for what is left in them.
-    pub(super) fn empty_queues(&mut self, scene: &mut Scene<'_>) {
-        let is_claiming = |op: &Op| matches!(op.doing, Doing::Acquire(_));
+    pub(super) fn empty_queues(&mut self, scene: &mut ClientContext<'_>) {
+        let is_claiming = |op: &Op| matches!(op.doing, OpKind::Acquire(_));
         let is_busy = self.is_closing() || self.ops.values().any(is_claiming);
         if self.knobs.work_ppm == 0 || is_busy || scene.now < self.polls_at {
             return;
@@ -148,15 +148,15 @@ impl Client {
     }
 
     /// A request was answered that may be about an item.
-    pub(super) fn worked(&mut self, op: &Op, answer: &Answer, scene: &mut Scene<'_>) {
+    pub(super) fn worked(&mut self, op: &Op, answer: &Answer, scene: &mut ClientContext<'_>) {
         match (answer, &op.request.ask) {
-            (Answer::Completed { .. }, Ask::Complete { proof }) => {
+            (Answer::Completed { .. }, ClientRequest::Complete { proof }) => {
                 self.held.retain(|held| held.fence != proof.fence);
                 self.polls_at = 0;
             }
             (
                 Answer::AttemptFailed { item, retry_ms },
-                Ask::FailAttempt { proof } | Ask::ReportFailure { proof, .. },
+                ClientRequest::FailAttempt { proof } | ClientRequest::ReportFailure { proof, .. },
             ) => {
                 self.held.retain(|held| held.fence != proof.fence);
                 if retry_ms.is_none() || self.rand.chance(200_000) {
@@ -164,7 +164,7 @@ impl Client {
                 }
             }
             // A worker may have the item by now, or an offer for it.
-            (Answer::Pushed { item, .. }, Ask::Push { channel, .. })
+            (Answer::Pushed { item, .. }, ClientRequest::Push { channel, .. })
                 if self.rand.chance(100_000) =>
             {
                 self.retry_or_drop(channel, *item, scene);
@@ -173,14 +173,14 @@ impl Client {
         }
     }
 
-    fn retry_or_drop(&mut self, of: &Key, item: ItemId, scene: &mut Scene<'_>) {
+    fn retry_or_drop(&mut self, of: &Key, item: ItemId, scene: &mut ClientContext<'_>) {
         let queue = channel(of.queue(), None);
         let ask = if self.rand.chance(500_000) {
-            Ask::RetryItem { queue, item }
+            ClientRequest::RetryItem { queue, item }
         } else {
-            Ask::DropItem { queue, item }
+            ClientRequest::DropItem { queue, item }
         };
         let name = Named::Key(self.request_id());
-        self.start(Doing::Write, name, ask, scene);
+        self.start(OpKind::Write, name, ask, scene);
     }
 }

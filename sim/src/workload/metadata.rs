@@ -1,13 +1,13 @@
 //! A client that changes the capacity or the metadata of locks.
 
-use super::operation::Doing;
+use super::operation::OpKind;
 use super::requests::{CAPACITY, is_by_permits};
-use super::{Client, Scene};
+use super::{Client, ClientContext};
 use bytes::Bytes;
-use tenure_core::node::input::Ask;
-use tenure_core::protocol::command::{Client as Named, Life, Mode, Write};
+use tenure_core::node::input::ClientRequest;
+use tenure_core::protocol::command::{Lifetime, Mode, RetryIdentity as Named, Write};
 use tenure_core::protocol::key::{Key, Value};
-use tenure_core::protocol::lock_set::Parts;
+use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::protocol::tags::Tags;
 
 fn taints() -> Tags {
@@ -16,7 +16,7 @@ fn taints() -> Tags {
 
 impl Client {
     /// Changes the capacity of a lock that is shared by permits, mostly back to the usual one.
-    pub(super) fn resize(&mut self, scene: &mut Scene<'_>) {
+    pub(super) fn resize(&mut self, scene: &mut ClientContext<'_>) {
         let index = self.rand.index(self.keys.len());
         if !is_by_permits(index) {
             return;
@@ -29,16 +29,21 @@ impl Client {
         };
         let key = self.keys[index].clone();
         let name = Named::Key(self.request_id());
-        self.start(Doing::Write, name, Ask::Resize { key, capacity }, scene);
+        self.start(
+            OpKind::Write,
+            name,
+            ClientRequest::Resize { key, capacity },
+            scene,
+        );
     }
 
     /// Writes metadata on a lock, as its holder if the client holds it. Every other write is
     /// conditional on the version that the client saw. Nothing is drawn for that, as for all reads.
-    pub(super) fn write(&mut self, key: Key, scene: &mut Scene<'_>) {
+    pub(super) fn write(&mut self, key: Key, scene: &mut ClientContext<'_>) {
         if (self.looks / 5) % 3 == 2 {
             return self.pass_gate(key, scene);
         }
-        let is_mine = |held: &&super::Held| held.proof.key == key && !held.releasing;
+        let is_mine = |held: &&super::HeldGrant| held.proof.key == key && !held.releasing;
         let proof = self
             .held
             .iter()
@@ -64,19 +69,29 @@ impl Client {
             None => Named::Key(self.request_id()),
         };
         let write = Box::new(write);
-        self.start(Doing::Write, name, Ask::Write { write, proof }, scene);
+        self.start(
+            OpKind::Write,
+            name,
+            ClientRequest::Write { write, proof },
+            scene,
+        );
     }
 
     /// Raises the lowest fence that a lock accepts to that of its holder, or to an old fence, as a
     /// former holder that does not know better. Sometimes an operator removes the limit.
-    fn pass_gate(&mut self, key: Key, scene: &mut Scene<'_>) {
-        let is_mine = |held: &&super::Held| held.parts.of(&key).is_some();
+    fn pass_gate(&mut self, key: Key, scene: &mut ClientContext<'_>) {
+        let is_mine = |held: &&super::HeldGrant| held.parts.of(&key).is_some();
         let held = self.held.iter().find(is_mine).map(|held| held.fence);
         let seen = self.seen.iter().find(|(seen, ..)| *seen == key);
         let fence = held.or(seen.map(|(_, fence, _)| *fence));
         let fence = fence.filter(|_| !(self.looks / 15).is_multiple_of(8));
         let name = Named::Key(self.request_id());
-        self.start(Doing::Write, name, Ask::Pass { key, fence }, scene);
+        self.start(
+            OpKind::Write,
+            name,
+            ClientRequest::Pass { key, fence },
+            scene,
+        );
     }
 
     /// The taints that the client tolerates. Half of the clients tolerate all.
@@ -89,7 +104,7 @@ impl Client {
     }
 
     /// One client in three accepts any one of the locks that it names.
-    pub(super) fn any_of(&self, parts: &Parts, reentrant: bool) -> Option<u8> {
+    pub(super) fn any_of(&self, parts: &LockSet, reentrant: bool) -> Option<u8> {
         let by_permits = |mode| matches!(mode, Mode::Permits { .. });
         let is_plain = !reentrant && !parts.iter().any(|part| by_permits(part.mode));
         let has_choice = parts.count() > 1 && parts.indirect().is_none();
@@ -98,10 +113,12 @@ impl Client {
     }
 
     /// The life of a static lock. Every other one has an end.
-    pub(super) const fn for_long(&self, lease: Life) -> Life {
+    pub(super) const fn for_long(&self, lease: Lifetime) -> Lifetime {
         match lease {
-            Life::Lease { ttl_ms } if self.acked.is_multiple_of(2) => Life::Fixed { ms: ttl_ms },
-            _ => Life::Static,
+            Lifetime::Lease { ttl_ms } if self.acked.is_multiple_of(2) => {
+                Lifetime::Fixed { ms: ttl_ms }
+            }
+            _ => Lifetime::Static,
         }
     }
 }

@@ -1,7 +1,7 @@
 //! One operation of a client, with all its attempts.
 
-use super::convert::Change;
-use super::{Scene, ZONE};
+use super::convert::Conversion;
+use super::{ClientContext, ZONE};
 use crate::Nanos;
 use tenure_core::base::ids::{Fence, Slot, TicketId};
 use tenure_core::node::input::Request;
@@ -9,9 +9,8 @@ use tenure_core::protocol::command::{Acquire, Command};
 use tenure_core::protocol::key::Key;
 use tenure_core::query::EventQuery;
 
-/// The kind of an operation.
 #[derive(Clone, Debug)]
-pub(super) enum Doing {
+pub(super) enum OpKind {
     Open,
     KeepAlive,
     Close,
@@ -26,7 +25,7 @@ pub(super) enum Doing {
     Renew {
         fence: Fence,
     },
-    Convert(Box<Change>),
+    Convert(Box<Conversion>),
     Cancel,
     /// A change of a lock's data or capacity, of a limit, or of a queue's items.
     Write,
@@ -50,7 +49,7 @@ pub(super) enum Doing {
 
 #[derive(Clone, Debug)]
 pub(super) struct Op {
-    pub(super) doing: Doing,
+    pub(super) doing: OpKind,
     pub(super) request: Request,
     /// True time of the first attempt, for the checkers.
     pub(super) began: Nanos,
@@ -76,7 +75,7 @@ pub(super) struct Attempt {
     pub(super) told: Slot,
 }
 
-impl Doing {
+impl OpKind {
     /// Whether the operation changes nothing, so that a retry is safe.
     pub(super) const fn is_read(&self) -> bool {
         matches!(
@@ -97,8 +96,8 @@ impl Doing {
 
 impl Op {
     /// The client gives up the operation, and no longer believes in a grant that it was converting.
-    pub(super) fn stop_believing(&self, scene: &mut Scene<'_>) {
-        if let Doing::Convert(change) = &self.doing {
+    pub(super) fn stop_believing(&self, scene: &mut ClientContext<'_>) {
+        if let OpKind::Convert(change) = &self.doing {
             scene.checkers.beliefs.on_stopped(ZONE, change.fence());
         }
     }

@@ -1,16 +1,16 @@
 //! The operator, who asks servers for changes of the members.
 
 use tenure_core::base::ids::{Tag, TraceId, ZoneId};
-use tenure_core::config::{Change, Principal, Shared};
-use tenure_core::node::input::{Admin, Ask, Input, Request, Timing};
-use tenure_core::protocol::command::{Client, Configure};
+use tenure_core::config::{Change, Principal, SharedConfig};
+use tenure_core::node::input::{Admin, ClientRequest, Input, Request, RequestTiming};
+use tenure_core::protocol::command::{Configure, RetryIdentity};
 
 /// The connection of the operator. No client has this number.
 const OPERATOR: u64 = u64::MAX;
 
 /// A request by which the operator, who has seen `shared`, asks for a change of it. Each request
 /// needs its own number.
-pub fn asks(shared: &Shared, change: Change, request: u64) -> Input {
+pub fn asks(shared: &SharedConfig, change: Change, request: u64) -> Input {
     let configure = Configure {
         expect: shared.mark().change,
         by: "operator".to_owned(),
@@ -25,12 +25,12 @@ pub fn asks(shared: &Shared, change: Change, request: u64) -> Input {
             zone: ZoneId::new(0),
             principal: Principal::Local,
             on_behalf_of: None,
-            client: Client::None,
+            client: RetryIdentity::None,
             trace: TraceId::default(),
             from: None,
             claimant: None,
-            timing: Timing::default(),
-            ask: Ask::Admin(Admin::Configure(configure)),
+            timing: RequestTiming::default(),
+            ask: ClientRequest::Admin(Admin::Configure(configure)),
         },
     )
 }

@@ -1,13 +1,13 @@
 //! A client that claims again what it holds or already asks for.
 
-use super::operation::{Doing, Op};
-use super::{Client, Scene};
+use super::operation::{Op, OpKind};
+use super::{Client, ClientContext};
 use tenure_core::base::ids::Fence;
 use tenure_core::node::input::Token;
 use tenure_core::protocol::answer::Grant;
-use tenure_core::protocol::command::{Acquire, Life, Mode};
+use tenure_core::protocol::command::{Acquire, Lifetime, Mode};
 use tenure_core::protocol::key::KeyKind;
-use tenure_core::protocol::lock_set::{Part, Parts};
+use tenure_core::protocol::lock_set::{LockSet, Part};
 
 /// The most re-entrant claims that a client has in progress when it sends a further one.
 const ENTERING_MAX: usize = 4;
@@ -15,27 +15,28 @@ const ENTERING_MAX: usize = 4;
 /// The claim of an operation, if it is re-entrant.
 fn entering(op: &Op) -> Option<&Acquire> {
     match &op.doing {
-        Doing::Acquire(acquire) if acquire.reentrant => Some(acquire),
+        OpKind::Acquire(acquire) if acquire.reentrant => Some(acquire),
         _ => None,
     }
 }
 
-fn meets(one: &Parts, other: &Parts) -> bool {
+fn meets(one: &LockSet, other: &LockSet) -> bool {
     one.iter().any(|part| other.of(&part.key).is_some())
 }
 
 impl Client {
     /// Claims again the locks of a re-entrant grant or claim, mostly in the same modes, and
     /// sometimes in weaker or stronger ones. Returns whether it did.
-    pub(super) fn enters_again(&mut self, scene: &mut Scene<'_>) -> bool {
+    pub(super) fn enters_again(&mut self, scene: &mut ClientContext<'_>) -> bool {
         if self.knobs.reenter_ppm == 0 || !self.rand.chance(self.knobs.reenter_ppm) {
             return false;
         }
-        let is_open = |held: &&super::Held| held.entries > 0 && !held.releasing && !held.forgotten;
+        let is_open =
+            |held: &&super::HeldGrant| held.entries > 0 && !held.releasing && !held.forgotten;
         let held = self.held.iter().filter(is_open).map(|held| &held.parts);
         let asked = self.ops.values().filter_map(entering);
         let under_way = asked.clone().count();
-        let all: Vec<Parts> = held
+        let all: Vec<LockSet> = held
             .chain(asked.map(|acquire| &acquire.parts))
             .cloned()
             .collect();
@@ -45,12 +46,12 @@ impl Client {
         }
         let parts = all[self.rand.index(all.len())].clone();
         if let Some(parts) = self.varied(&parts) {
-            self.ask_for((parts, Life::Session, true), scene);
+            self.ask_for((parts, Lifetime::Session, true), scene);
         }
         true
     }
 
-    fn varied(&mut self, parts: &Parts) -> Option<Parts> {
+    fn varied(&mut self, parts: &LockSet) -> Option<LockSet> {
         const OTHERS: [Mode; 4] = [
             Mode::Exclusive,
             Mode::Shared,
@@ -72,7 +73,7 @@ impl Client {
                 varied.push(Part { key, mode });
             }
         }
-        Parts::new(varied).ok()
+        LockSet::new(varied).ok()
     }
 
     /// Whether this is the first answer with this grant. Several claims may enter the same one.
@@ -94,7 +95,7 @@ impl Client {
         grant: &Grant,
         token: Token,
         first_sent: u64,
-        scene: &mut Scene<'_>,
+        scene: &mut ClientContext<'_>,
     ) {
         let fence = grant.fence;
         let Some(held) = self.held.iter_mut().find(|held| held.fence == fence) else {

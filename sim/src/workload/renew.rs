@@ -1,36 +1,36 @@
 //! A client that renews its leases, with the same time to live or another one.
 
-use super::operation::Doing;
-use super::{Act, Client, Held, Scene, Why, ZONE, belief_ns};
+use super::operation::OpKind;
+use super::{Client, ClientAction, ClientContext, HeldGrant, WakeReason, ZONE, belief_ns};
 use crate::run::coverage::Mark;
 use tenure_core::base::ids::{Fence, Slot};
-use tenure_core::node::input::Ask;
-use tenure_core::protocol::command::Life;
+use tenure_core::node::input::ClientRequest;
+use tenure_core::protocol::command::Lifetime;
 
 impl Client {
-    pub(super) fn renew(&mut self, fence: Fence, scene: &mut Scene<'_>) {
+    pub(super) fn renew(&mut self, fence: Fence, scene: &mut ClientContext<'_>) {
         let Some(held) = self.held.iter().find(|held| held.fence == fence) else {
             return self.renew_converted(fence, scene);
         };
         if held.releasing || held.forgotten {
             return;
         }
-        let Life::Lease { ttl_ms } = held.life else {
+        let Lifetime::Lease { ttl_ms } = held.life else {
             return;
         };
         let proof = held.proof.clone();
         let other = self.another_ttl(fence, ttl_ms, scene);
         // Each attempt has its own number (rule 15).
         let name = self.name();
-        let ask = Ask::Renew {
+        let ask = ClientRequest::Renew {
             proof,
             ttl_ms: other,
         };
-        self.start(Doing::Renew { fence }, name, ask, scene);
+        self.start(OpKind::Renew { fence }, name, ask, scene);
         let ttl_ms = other.unwrap_or(ttl_ms);
-        scene.acts.push(Act::Wake {
+        scene.acts.push(ClientAction::Wake {
             at: scene.now + ttl_ms * 1_000_000 / 3,
-            why: Why::Renew { fence },
+            why: WakeReason::Renew { fence },
         });
     }
 
@@ -39,7 +39,7 @@ impl Client {
         &mut self,
         (fence, ttl_ms, number): (Fence, u64, Option<u32>),
         (sent, slot): (u64, Slot),
-        scene: &mut Scene<'_>,
+        scene: &mut ClientContext<'_>,
     ) {
         scene.marks.hit(Mark::Renewed);
         let Some(held) = self.held.iter_mut().find(|held| held.fence == fence) else {
@@ -54,7 +54,12 @@ impl Client {
 
     /// A new time to live. A shorter one may take effect as soon as the client asks, so the client
     /// believes in the grant no longer than that.
-    fn another_ttl(&mut self, fence: Fence, had_ms: u64, scene: &mut Scene<'_>) -> Option<u64> {
+    fn another_ttl(
+        &mut self,
+        fence: Fence,
+        had_ms: u64,
+        scene: &mut ClientContext<'_>,
+    ) -> Option<u64> {
         if self.knobs.renew_ppm == 0 || !self.rand.chance(self.knobs.renew_ppm) {
             return None;
         }
@@ -65,9 +70,9 @@ impl Client {
         let local = self.local(scene.now);
         let until = local.saturating_add(belief_ns(ttl_ms));
         let until_true = self.believed(scene, until);
-        let is_it = |held: &&mut Held| held.fence == fence;
+        let is_it = |held: &&mut HeldGrant| held.fence == fence;
         if let Some(held) = self.held.iter_mut().find(is_it) {
-            held.life = Life::Lease { ttl_ms };
+            held.life = Lifetime::Lease { ttl_ms };
             held.until = held.until.min(until);
             held.ttl_asked = local;
         }

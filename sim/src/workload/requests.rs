@@ -1,7 +1,7 @@
 //! What a client decides to do, and how it sends requests.
 
-use super::operation::{Attempt, Doing, Op};
-use super::{Act, Client, Kind, Scene, Why, ZONE};
+use super::operation::{Attempt, Op, OpKind};
+use super::{Client, ClientAction, ClientContext, RequestNaming, WakeReason, ZONE};
 use crate::Nanos;
 use crate::run::coverage::Mark;
 use crate::server::{SITES, site};
@@ -10,10 +10,12 @@ use std::collections::BTreeSet;
 use tenure_core::base::ids::{Fence, Slot, Tag, TraceId};
 use tenure_core::base::limits::GRACE_MS_MIN;
 use tenure_core::config::{Change, Policy, Principal};
-use tenure_core::node::input::{Admin, Ask, Proof, Query, Request, Timing, Token, Verify};
-use tenure_core::protocol::command::{Acquire, Client as Named, Configure, Life, Mode};
+use tenure_core::node::input::{
+    Admin, ClientRequest, Proof, Query, Request, RequestTiming, Token, Verify,
+};
+use tenure_core::protocol::command::{Acquire, Configure, Lifetime, Mode, RetryIdentity as Named};
 use tenure_core::protocol::key::{Key, KeyKind};
-use tenure_core::protocol::lock_set::{Part, Parts};
+use tenure_core::protocol::lock_set::{LockSet, Part};
 
 /// The most claims that a client has in progress.
 const CLAIMS_MAX: usize = 2;
@@ -31,14 +33,14 @@ const OPS_MAX: usize = 8;
 const PATIENCE_MAX: Nanos = 3_000_000_000;
 
 impl Client {
-    pub(super) fn decide(&mut self, scene: &mut Scene<'_>) {
+    pub(super) fn decide(&mut self, scene: &mut ClientContext<'_>) {
         if scene.draining {
             self.wind_up(scene);
             self.empty_queues(scene);
             let at = scene.now + self.rand.exponential(self.knobs.think);
-            scene.acts.push(Act::Wake {
+            scene.acts.push(ClientAction::Wake {
                 at,
-                why: Why::Decide,
+                why: WakeReason::Decide,
             });
             return;
         }
@@ -59,7 +61,7 @@ impl Client {
         if self.takes(scene) || self.converts(scene) {
             return;
         }
-        if self.kind == Kind::Session && self.session.is_none() {
+        if self.kind == RequestNaming::Session && self.session.is_none() {
             self.open(scene);
             return;
         }
@@ -84,7 +86,7 @@ impl Client {
 
     /// Reads a lock. Every other time it verifies a grant that it knows of, if there is one.
     /// Nothing is drawn for that, so the other draws of a seed stay the same.
-    fn look(&mut self, scene: &mut Scene<'_>) {
+    fn look(&mut self, scene: &mut ClientContext<'_>) {
         let key = self.any_key();
         self.looks += 1;
         if self.looks.is_multiple_of(3) {
@@ -98,11 +100,17 @@ impl Client {
         }
         let name = Named::None;
         if self.looks.is_multiple_of(2) {
-            let is_held = |held: &&super::Held| held.parts.of(&key).is_some() && !held.releasing;
+            let is_held =
+                |held: &&super::HeldGrant| held.parts.of(&key).is_some() && !held.releasing;
             if let Some(held) = self.held.iter().find(is_held) {
                 let verify = Verify::from(held.proof.clone());
-                let doing = Doing::Verify { until: held.until };
-                return self.start(doing, name, Ask::Read(Query::Verify(verify)), scene);
+                let doing = OpKind::Verify { until: held.until };
+                return self.start(
+                    doing,
+                    name,
+                    ClientRequest::Read(Query::Verify(verify)),
+                    scene,
+                );
             }
             let index = self.seen.iter().position(|(seen, ..)| *seen == key);
             if let Some(index) = index {
@@ -114,23 +122,28 @@ impl Client {
                     ..Verify::fence(key, fence)
                 };
                 let doing = if forged {
-                    Doing::Forge
+                    OpKind::Forge
                 } else {
-                    Doing::Verify { until: 0 }
+                    OpKind::Verify { until: 0 }
                 };
-                return self.start(doing, name, Ask::Read(Query::Verify(verify)), scene);
+                return self.start(
+                    doing,
+                    name,
+                    ClientRequest::Read(Query::Verify(verify)),
+                    scene,
+                );
             }
         }
         self.start(
-            Doing::Inspect,
+            OpKind::Inspect,
             name,
-            Ask::Read(Query::Inspect { key }),
+            ClientRequest::Read(Query::Inspect { key }),
             scene,
         );
     }
 
     /// Changes the shared configuration, based on the version that the client saw last.
-    fn configure(&mut self, scene: &mut Scene<'_>) {
+    fn configure(&mut self, scene: &mut ClientContext<'_>) {
         let policy = Policy {
             members_min: 0,
             leader_location: site(self.operator.index(SITES)),
@@ -141,8 +154,8 @@ impl Client {
             change: Change::Policy(policy),
         };
         let name = Named::Key(self.request_id());
-        let ask = Ask::Admin(Admin::Configure(configure));
-        self.start(Doing::Configure, name, ask, scene);
+        let ask = ClientRequest::Admin(Admin::Configure(configure));
+        self.start(OpKind::Configure, name, ask, scene);
     }
 
     pub(super) fn any_key(&mut self) -> Key {
@@ -151,7 +164,7 @@ impl Client {
     }
 
     /// Releases all locks and leaves all queues.
-    fn wind_up(&mut self, scene: &mut Scene<'_>) {
+    fn wind_up(&mut self, scene: &mut ClientContext<'_>) {
         let fences: Vec<Fence> = self.held.iter().map(|held| held.fence).collect();
         for fence in fences {
             self.let_go(fence, scene);
@@ -162,8 +175,8 @@ impl Client {
         }
     }
 
-    fn open(&mut self, scene: &mut Scene<'_>) {
-        if self.ops.values().any(|op| matches!(op.doing, Doing::Open)) {
+    fn open(&mut self, scene: &mut ClientContext<'_>) {
+        if self.ops.values().any(|op| matches!(op.doing, OpKind::Open)) {
             return;
         }
         let identifier = if self.rand.chance(500_000) {
@@ -175,9 +188,9 @@ impl Client {
         let ttl_ms = self.rand.log_uniform(low, high);
         let name = Named::Key(self.request_id());
         self.start(
-            Doing::Open,
+            OpKind::Open,
             name,
-            Ask::OpenSession {
+            ClientRequest::OpenSession {
                 ttl_ms,
                 identifier,
                 // Half of the clients tell their session that they send one request at a time.
@@ -194,7 +207,7 @@ impl Client {
         self.index.is_multiple_of(3).then_some(GRACE_MS_MIN)
     }
 
-    fn close(&mut self, scene: &mut Scene<'_>) {
+    fn close(&mut self, scene: &mut ClientContext<'_>) {
         let Some(session) = &mut self.session else {
             return;
         };
@@ -203,30 +216,39 @@ impl Client {
         }
         session.closing = true;
         let session = session.id;
-        for held in self.held.iter().filter(|held| held.life == Life::Session) {
+        for held in self
+            .held
+            .iter()
+            .filter(|held| held.life == Lifetime::Session)
+        {
             scene.checkers.beliefs.on_stopped(ZONE, held.fence);
         }
-        self.held.retain(|held| held.life != Life::Session);
+        self.held.retain(|held| held.life != Lifetime::Session);
         self.stop_converting(scene);
         let name = Named::Key(self.request_id());
-        self.start(Doing::Close, name, Ask::CloseSession { session }, scene);
+        self.start(
+            OpKind::Close,
+            name,
+            ClientRequest::CloseSession { session },
+            scene,
+        );
     }
 
-    fn resume(&mut self, scene: &mut Scene<'_>) {
+    fn resume(&mut self, scene: &mut ClientContext<'_>) {
         if let Some(session) = &self.session
             && let Some(secret) = session.secret
         {
             let session = session.id;
             self.start(
-                Doing::Resume,
+                OpKind::Resume,
                 Named::None,
-                Ask::Resume { session, secret },
+                ClientRequest::Resume { session, secret },
                 scene,
             );
         }
     }
 
-    pub(super) fn keep_alive(&mut self, scene: &mut Scene<'_>) {
+    pub(super) fn keep_alive(&mut self, scene: &mut ClientContext<'_>) {
         let Some(session) = &self.session else {
             return;
         };
@@ -236,21 +258,25 @@ impl Client {
         let pause = session.ttl_ms * 1_000_000 / 4;
         let session = session.id;
         self.start(
-            Doing::KeepAlive,
+            OpKind::KeepAlive,
             Named::None,
-            Ask::KeepAlive { session },
+            ClientRequest::KeepAlive { session },
             scene,
         );
         let at = scene.now + pause;
-        scene.acts.push(Act::Wake {
+        scene.acts.push(ClientAction::Wake {
             at,
-            why: Why::KeepAlive,
+            why: WakeReason::KeepAlive,
         });
     }
 
     /// Claims the locks that `choose` draws, unless the client has enough claims.
-    pub(super) fn claim(&mut self, choose: fn(&mut Self) -> Option<Parts>, scene: &mut Scene<'_>) {
-        let wants = |op: &Op| matches!(op.doing, Doing::Acquire(_));
+    pub(super) fn claim(
+        &mut self,
+        choose: fn(&mut Self) -> Option<LockSet>,
+        scene: &mut ClientContext<'_>,
+    ) {
+        let wants = |op: &Op| matches!(op.doing, OpKind::Acquire(_));
         if self.is_closing() || self.ops.values().filter(|op| wants(op)).count() >= CLAIMS_MAX {
             return;
         }
@@ -260,30 +286,34 @@ impl Client {
         // The static grant of a client that crashed would fill a limit for ever.
         let is_direct = parts.indirect().is_none();
         let (low, high) = self.knobs.ttl_ms;
-        let lease = Life::Lease {
+        let lease = Lifetime::Lease {
             ttl_ms: self.rand.log_uniform(low, high),
         };
         let life = match self.kind {
-            Kind::Session if self.rand.chance(700_000) => Life::Session,
-            Kind::Keyed if is_direct && self.rand.chance(150_000) => self.for_long(lease),
-            Kind::Session | Kind::Keyed | Kind::Anonymous => lease,
+            RequestNaming::Session if self.rand.chance(700_000) => Lifetime::Session,
+            RequestNaming::Keyed if is_direct && self.rand.chance(150_000) => self.for_long(lease),
+            RequestNaming::Session | RequestNaming::Keyed | RequestNaming::Anonymous => lease,
         };
         let by_permits = parts
             .iter()
             .any(|part| matches!(part.mode, Mode::Permits { .. }));
         let reentrant = self.knobs.reenter_ppm > 0
-            && life == Life::Session
+            && life == Lifetime::Session
             && is_direct
             && !by_permits
             && self.rand.chance(500_000);
         self.ask_for((parts, life, reentrant), scene);
-        let may_vanish = life == Life::Static && self.knobs.vanish_ppm > 0;
+        let may_vanish = life == Lifetime::Static && self.knobs.vanish_ppm > 0;
         if may_vanish && self.rand.chance(self.knobs.vanish_ppm) {
             self.crash(scene);
         }
     }
 
-    pub(super) fn ask_for(&mut self, claim: (Parts, Life, bool), scene: &mut Scene<'_>) {
+    pub(super) fn ask_for(
+        &mut self,
+        claim: (LockSet, Lifetime, bool),
+        scene: &mut ClientContext<'_>,
+    ) {
         let (parts, life, reentrant) = claim;
         let waits = !scene.draining && self.rand.chance(self.knobs.wait_ppm);
         let any = self.any_of(&parts, reentrant);
@@ -305,9 +335,9 @@ impl Client {
         };
         let name = self.name();
         self.start(
-            Doing::Acquire(acquire.clone()),
+            OpKind::Acquire(acquire.clone()),
             name,
-            Ask::Acquire(acquire),
+            ClientRequest::Acquire(acquire),
             scene,
         );
     }
@@ -331,7 +361,7 @@ impl Client {
     }
 
     /// One or several keys, none of which the client holds or asks for.
-    fn any_parts(&mut self) -> Option<Parts> {
+    fn any_parts(&mut self) -> Option<LockSet> {
         let many = self.rand.chance(self.knobs.many_ppm);
         let count = if many { self.rand.range(2, 3) } else { 1 };
         let mut parts: Vec<Part> = Vec::new();
@@ -342,7 +372,7 @@ impl Client {
                 parts.push(Part { key, mode });
             }
         }
-        Parts::new(parts).ok()
+        LockSet::new(parts).ok()
     }
 
     fn any_mode(&mut self, index: usize) -> Mode {
@@ -378,7 +408,7 @@ impl Client {
         held.any(|held| held.parts.of(key).is_some()) || ops.any(|op| op.doing.is_for(key))
     }
 
-    fn leave_a_queue(&mut self, scene: &mut Scene<'_>) {
+    fn leave_a_queue(&mut self, scene: &mut ClientContext<'_>) {
         let waiting = self
             .ops
             .iter()
@@ -391,11 +421,16 @@ impl Client {
             op.cancelling = true;
         }
         let name = self.name();
-        self.start(Doing::Cancel, name, Ask::Cancel { ticket }, scene);
+        self.start(
+            OpKind::Cancel,
+            name,
+            ClientRequest::Cancel { ticket },
+            scene,
+        );
     }
 
     /// Sends a request with a forged proof.
-    fn forge(&mut self, scene: &mut Scene<'_>) {
+    fn forge(&mut self, scene: &mut ClientContext<'_>) {
         if self.seen.is_empty() {
             return;
         }
@@ -412,17 +447,17 @@ impl Client {
         scene.marks.hit(Mark::Forged);
         let name = Named::Key(self.request_id());
         let ask = if self.rand.chance(500_000) {
-            Ask::release(proof)
+            ClientRequest::release(proof)
         } else {
             let ttl_ms = None;
-            Ask::Renew { proof, ttl_ms }
+            ClientRequest::Renew { proof, ttl_ms }
         };
-        self.start(Doing::Forge, name, ask, scene);
+        self.start(OpKind::Forge, name, ask, scene);
     }
 
     /// Releases a lock. The client stops believing in it as soon as it sends the release. It leaves
     /// a re-entrant grant as often as it entered it.
-    pub(super) fn let_go(&mut self, fence: Fence, scene: &mut Scene<'_>) {
+    pub(super) fn let_go(&mut self, fence: Fence, scene: &mut ClientContext<'_>) {
         if self.is_entering(fence) || self.is_converting(fence) {
             self.let_go_later(fence, scene);
             return;
@@ -442,7 +477,12 @@ impl Client {
             let checkers = &mut scene.checkers;
             checkers.history.on_release_asked(scene.now, ZONE, fence);
             let name = self.name();
-            self.start(Doing::Release { fence }, name, Ask::release(proof), scene);
+            self.start(
+                OpKind::Release { fence },
+                name,
+                ClientRequest::release(proof),
+                scene,
+            );
             return;
         }
         scene.marks.sometimes(all, Mark::LeftAtOnce);
@@ -460,18 +500,24 @@ impl Client {
         }
         let name = self.name();
         let (doing, ask) = match proof.key.kind() {
-            KeyKind::Channel => (Doing::Release { fence }, self.reporting(proof, draining)),
+            KeyKind::Channel => (OpKind::Release { fence }, self.reporting(proof, draining)),
             _ => self.giving((fence, &parts), proof, all),
         };
         self.start(doing, name, ask, scene);
     }
 
-    pub(super) fn start(&mut self, doing: Doing, client: Named, ask: Ask, scene: &mut Scene<'_>) {
+    pub(super) fn start(
+        &mut self,
+        doing: OpKind,
+        client: Named,
+        ask: ClientRequest,
+        scene: &mut ClientContext<'_>,
+    ) {
         self.asks_first(&doing, &ask, scene);
         let id = self.number();
         let first_sent = self.local(scene.now);
         let principal = match &ask {
-            Ask::Admin(_) => Principal::Local,
+            ClientRequest::Admin(_) => Principal::Local,
             _ => self.principal,
         };
         let request = Request {
@@ -482,7 +528,7 @@ impl Client {
             trace: TraceId::default(),
             from: None,
             claimant: None,
-            timing: Timing::default(),
+            timing: RequestTiming::default(),
             ask,
         };
         let op = Op {
@@ -506,7 +552,7 @@ impl Client {
         }
     }
 
-    pub(super) fn send(&mut self, id: u64, scene: &mut Scene<'_>) {
+    pub(super) fn send(&mut self, id: u64, scene: &mut ClientContext<'_>) {
         let request = self.number();
         let tag = Tag {
             conn: self.conn(),
@@ -527,14 +573,14 @@ impl Client {
         let pause = pause.min(most);
         let attempts = op.sent;
         op.request.timing = timing;
-        scene.acts.push(Act::Ask {
+        scene.acts.push(ClientAction::Ask {
             server,
             tag,
             request: Box::new(op.request.clone()),
         });
-        scene.acts.push(Act::Wake {
+        scene.acts.push(ClientAction::Wake {
             at: scene.now + pause,
-            why: Why::Retry { op: id, attempts },
+            why: WakeReason::Retry { op: id, attempts },
         });
         let told = scene.checkers.history.reads.answered;
         self.attempts.insert(
@@ -551,7 +597,7 @@ impl Client {
     }
 
     /// No answer came in time.
-    pub(super) fn retry(&mut self, id: u64, attempts: usize, scene: &mut Scene<'_>) {
+    pub(super) fn retry(&mut self, id: u64, attempts: usize, scene: &mut ClientContext<'_>) {
         let Some(op) = self.ops.get(&id) else {
             return;
         };
@@ -561,7 +607,7 @@ impl Client {
         let named = op.request.client != Named::None;
         let read = op.doing.is_read();
         // Each renewal has a new number (rule 15), and the next one comes anyway.
-        let named = named && !matches!(op.doing, Doing::Renew { .. });
+        let named = named && !matches!(op.doing, OpKind::Renew { .. });
         self.home = self.rand.index(scene.servers);
         if named || read {
             scene.marks.hit(Mark::ClientRetry);

@@ -1,10 +1,10 @@
 //! A client that transfers a lock to a waiter that it saw.
 
-use super::operation::Doing;
-use super::{Client, Scene};
+use super::operation::OpKind;
+use super::{Client, ClientContext};
 use tenure_core::base::ids::{Fence, TicketId};
-use tenure_core::node::input::{Ask, Proof};
-use tenure_core::protocol::lock_set::Parts;
+use tenure_core::node::input::{ClientRequest, Proof};
+use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::query::LockView;
 
 /// The most waiters that a client remembers.
@@ -22,7 +22,7 @@ impl Client {
     }
 
     /// A known waiter for one of these locks. It is tried only once.
-    fn next_for(&mut self, parts: &Parts) -> Option<TicketId> {
+    fn next_for(&mut self, parts: &LockSet) -> Option<TicketId> {
         let mut waiting = self.waiting.iter();
         let at = waiting.position(|(key, _)| parts.of(key).is_some())?;
         Some(self.waiting.swap_remove(at).1)
@@ -32,18 +32,24 @@ impl Client {
     /// several times is refused.
     pub(super) fn giving(
         &mut self,
-        (fence, parts): (Fence, &Parts),
+        (fence, parts): (Fence, &LockSet),
         proof: Proof,
         all: bool,
-    ) -> (Doing, Ask) {
+    ) -> (OpKind, ClientRequest) {
         match self.next_for(parts) {
-            Some(to) => (Doing::Transfer { fence }, Ask::Transfer { proof, to }),
-            None => (Doing::Release { fence }, Ask::Release { proof, all }),
+            Some(to) => (
+                OpKind::Transfer { fence },
+                ClientRequest::Transfer { proof, to },
+            ),
+            None => (
+                OpKind::Release { fence },
+                ClientRequest::Release { proof, all },
+            ),
         }
     }
 
     /// The transfer was refused: the client releases the lock.
-    pub(super) fn not_transferred(&mut self, fence: Fence, scene: &mut Scene<'_>) {
+    pub(super) fn not_transferred(&mut self, fence: Fence, scene: &mut ClientContext<'_>) {
         let mut held = self.held.iter_mut();
         if let Some(held) = held.find(|held| held.fence == fence) {
             held.releasing = false;

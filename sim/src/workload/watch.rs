@@ -1,13 +1,13 @@
 //! A client that watches what happens to locks.
 
-use super::operation::Doing;
-use super::{Client, Scene};
+use super::operation::OpKind;
+use super::{Client, ClientContext};
 use crate::run::coverage::Mark;
 use bytes::Bytes;
-use tenure_core::node::input::{Ask, Query, Watch, Watched};
-use tenure_core::protocol::command::Client as Named;
+use tenure_core::node::input::{ClientRequest, Query, Watch, Watched};
+use tenure_core::protocol::command::RetryIdentity as Named;
 use tenure_core::protocol::key::Key;
-use tenure_core::query::{EventPage, EventQuery, PlaceView, Scope};
+use tenure_core::query::{EventPage, EventQuery, PositionView, Scope};
 
 /// The most events in one answer.
 const EVENTS: usize = 8;
@@ -17,12 +17,12 @@ const WAIT_MS: u64 = 300;
 impl Client {
     /// Reads the lock history from the end of the last answer on, whichever server gave it: for all
     /// locks or for one, and with or without waiting. Nothing is drawn for that, as for all reads.
-    pub(super) fn watch(&mut self, key: Key, scene: &mut Scene<'_>) {
+    pub(super) fn watch(&mut self, key: Key, scene: &mut ClientContext<'_>) {
         if self.looks / 3 % 4 == 3
             && let Some((_, ticket)) = self.waiting.last()
         {
-            let ask = Ask::Read(Query::Position { ticket: *ticket });
-            return self.start(Doing::Place, Named::None, ask, scene);
+            let ask = ClientRequest::Read(Query::Position { ticket: *ticket });
+            return self.start(OpKind::Place, Named::None, ask, scene);
         }
         let of = if self.looks.is_multiple_of(2) {
             let (prefix, selector) = (Bytes::new(), None);
@@ -33,18 +33,23 @@ impl Client {
         let (after, limit) = (Some(self.heard), EVENTS);
         let query = EventQuery { of, after, limit };
         let ask = match self.looks / 3 % 4 {
-            0 => Ask::Read(Query::Events(query.clone())),
-            1 => Ask::Stale(Query::Events(query.clone())),
-            _ => Ask::Watch(Watch {
+            0 => ClientRequest::Read(Query::Events(query.clone())),
+            1 => ClientRequest::Stale(Query::Events(query.clone())),
+            _ => ClientRequest::Watch(Watch {
                 what: Watched::Locks(query.clone()),
                 wait_ms: WAIT_MS,
             }),
         };
-        self.start(Doing::Watch(query), Named::None, ask, scene);
+        self.start(OpKind::Watch(query), Named::None, ask, scene);
     }
 
     /// A server told the position of a waiting claim.
-    pub(super) fn placed(&mut self, op: u64, place: Option<&PlaceView>, scene: &mut Scene<'_>) {
+    pub(super) fn placed(
+        &mut self,
+        op: u64,
+        place: Option<&PositionView>,
+        scene: &mut ClientContext<'_>,
+    ) {
         scene
             .marks
             .sometimes(place.is_some(), Mark::ToldWhereItStands);
@@ -60,17 +65,17 @@ impl Client {
     }
 
     /// A server told events of locks.
-    pub(super) fn heard(&mut self, op: u64, page: &EventPage, scene: &mut Scene<'_>) {
+    pub(super) fn heard(&mut self, op: u64, page: &EventPage, scene: &mut ClientContext<'_>) {
         let Some(op) = self.finish(op, scene) else {
             return;
         };
-        let Doing::Watch(query) = op.doing else {
+        let OpKind::Watch(query) = op.doing else {
             return;
         };
         let told = !page.transitions.is_empty();
         scene.marks.sometimes(told, Mark::ToldWhatHappened);
         scene.marks.sometimes(page.is_cut, Mark::HistoryCut);
-        let is_over = !told && matches!(op.request.ask, Ask::Watch(_));
+        let is_over = !told && matches!(op.request.ask, ClientRequest::Watch(_));
         scene.marks.sometimes(is_over, Mark::NothingHappened);
         let checkers = &mut *scene.checkers;
         checkers.history.on_past(&query, page, &mut checkers.errors);

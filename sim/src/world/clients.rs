@@ -6,7 +6,7 @@ use crate::Nanos;
 use crate::run::coverage::Mark;
 use crate::scenario::SECOND;
 use crate::server::node_id;
-use crate::workload::{Act, Client, Scene};
+use crate::workload::{Client, ClientAction, ClientContext};
 use tenure_core::base::ids::{Fence, Tag};
 use tenure_core::node::input::{Input, Request};
 use tenure_core::protocol::key::Key;
@@ -15,10 +15,10 @@ impl World {
     pub(super) fn with_client(
         &mut self,
         client: usize,
-        act: impl FnOnce(&mut Client, &mut Scene<'_>),
+        act: impl FnOnce(&mut Client, &mut ClientContext<'_>),
     ) {
         let mut acts = Vec::new();
-        let mut scene = Scene {
+        let mut scene = ClientContext {
             now: self.now,
             servers: self.servers.len(),
             draining: self.phase == Phase::Draining,
@@ -32,10 +32,10 @@ impl World {
         }
     }
 
-    fn do_act(&mut self, client: usize, act: Act) {
+    fn do_act(&mut self, client: usize, act: ClientAction) {
         let travel = 30_000 + self.wire.exponential(self.net.knobs().delay_mean);
         match act {
-            Act::Ask {
+            ClientAction::Ask {
                 server,
                 tag,
                 mut request,
@@ -53,21 +53,21 @@ impl World {
                     },
                 );
             }
-            Act::HangUp { server, tag } => {
+            ClientAction::HangUp { server, tag } => {
                 let (server, gone_at) = self.asked.remove(&tag).unwrap_or((server, 0));
                 let at = (self.now + travel).max(gone_at);
                 self.queue.push(at, Event::Gone { server, tag });
             }
-            Act::Close { server, conn } => {
+            ClientAction::Close { server, conn } => {
                 let at = (self.now + travel).max(self.holds.end(server) + 1);
                 self.queue.push(at, Event::Closed { server, conn });
             }
-            Act::Wake { at, why } => {
+            ClientAction::Wake { at, why } => {
                 let life = self.clients[client].life();
                 self.queue
                     .push(at.max(self.now + 1), Event::Client { client, life, why });
             }
-            Act::Write { key, fence } => {
+            ClientAction::Write { key, fence } => {
                 let late = self.wire.chance(200_000);
                 self.marks.sometimes(late, Mark::LateWrite);
                 let travel = if late {

@@ -7,7 +7,7 @@ use bytes::{Bytes, BytesMut};
 use tenure_core::base::ids::{Boot, Epoch, Incarnation, NodeId};
 use tenure_core::replica::message::Message;
 use tenure_core::wire::peer::{
-    Body, Frame, FrameError, Header, Hello, VERSION, decode, encode_message,
+    Frame, FrameBody, FrameError, FrameHeader, Hello, VERSION, decode, encode_message,
 };
 
 /// The handshake by which a server knows the other end of a connection.
@@ -46,7 +46,7 @@ impl World {
         }
         if let Ok(Some(frame)) = read(&bytes)
             && hello.check(&frame.header).is_ok()
-            && let Body::Message(decoded) = frame.body
+            && let FrameBody::Message(decoded) = frame.body
             && decoded == message
         {
             return Some(decoded);
@@ -110,7 +110,7 @@ impl World {
 
     /// A header with another cluster, epoch or server, an earlier data directory, or an earlier
     /// start.
-    fn foreign_header(&mut self, mut header: Header) -> Header {
+    fn foreign_header(&mut self, mut header: FrameHeader) -> FrameHeader {
         match self.wire.below(5) {
             0 => header.cluster ^= 1,
             1 => header.epoch = Epoch::new(header.epoch.get() + 1),

@@ -8,8 +8,8 @@ use crate::run::coverage::Mark;
 use crate::scenario::{Fault, MS, SECOND};
 use std::collections::BTreeMap;
 use tenure_core::base::limits::DEDUPE_MS;
-use tenure_core::node::input::{Ask, Request};
-use tenure_core::protocol::command::Client as Named;
+use tenure_core::node::input::{ClientRequest, Request};
+use tenure_core::protocol::command::RetryIdentity as Named;
 
 /// For how long the answer to a request with a key is remembered.
 const REMEMBERED: Nanos = DEDUPE_MS * MS;
@@ -23,7 +23,7 @@ const READ_AFTER_PAUSE: Nanos = 300 * MS;
 
 /// The holds in progress.
 #[derive(Debug, Default)]
-pub(super) struct Holds {
+pub(super) struct RequestDelays {
     /// Until when the requests for each server are held back.
     ends: BTreeMap<usize, Nanos>,
     /// The end of the latest long hold or pause. There is one at a time, so clients get their
@@ -33,7 +33,7 @@ pub(super) struct Holds {
     paused: Option<usize>,
 }
 
-impl Holds {
+impl RequestDelays {
     /// Until when the requests for a server are held back.
     pub(super) fn end(&self, server: usize) -> Nanos {
         let paused = (self.paused == Some(server)).then_some(self.long_end + READ_AFTER_PAUSE);
@@ -87,7 +87,7 @@ impl World {
         if held == 0 {
             return (at, at + 1);
         }
-        let is_renewal = matches!(request.ask, Ask::Renew { .. });
+        let is_renewal = matches!(request.ask, ClientRequest::Renew { .. });
         if matches!(request.client, Named::Key(_)) && !is_renewal && !counts_from_sending(request) {
             held = held.min(UNDATED_HOLD_MAX);
         }

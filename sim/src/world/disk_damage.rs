@@ -3,7 +3,7 @@
 
 use super::World;
 use crate::run::coverage::Mark;
-use crate::server::Lost;
+use crate::server::DataLoss;
 
 impl World {
     /// Copies a disk the first time, and replaces it by the copy the next time.
@@ -16,7 +16,7 @@ impl World {
             server.image = Some(server.disk.stored());
             return;
         };
-        if self.harm(index, Lost::SetBack) {
+        if self.harm(index, DataLoss::SetBack) {
             self.marks.hit(Mark::SetBack);
             self.servers[index].disk = image;
         }
@@ -24,7 +24,7 @@ impl World {
 
     /// Changes a bit of the stored data.
     pub(super) fn damage(&mut self, index: usize) {
-        if self.harm(index, Lost::Damaged) {
+        if self.harm(index, DataLoss::Damaged) {
             let disk = &mut self.servers[index].disk;
             let is_changed = disk.flip_a_bit(&mut self.nemesis);
             self.marks.sometimes(is_changed, Mark::Damaged);
@@ -33,7 +33,7 @@ impl World {
 
     /// Crashes a server whose disk changes, if the others are a majority without it, now and later.
     /// Returns whether it did.
-    fn harm(&mut self, index: usize, how: Lost) -> bool {
+    fn harm(&mut self, index: usize, how: DataLoss) -> bool {
         if !self.can_spare_the_disk_of(index) || !self.others_have_all(index) {
             return false;
         }
@@ -66,7 +66,7 @@ impl World {
     pub(super) fn has_a_past(&self, index: usize) -> bool {
         matches!(
             self.servers[index].door.lost,
-            Some(Lost::SetBack | Lost::Damaged)
+            Some(DataLoss::SetBack | DataLoss::Damaged)
         )
     }
 }

@@ -12,9 +12,9 @@ use crate::workload::ZONE;
 use std::collections::{BTreeMap, VecDeque};
 use tenure_core::base::ids::NodeId;
 use tenure_core::base::limits::ELECTION_TIMEOUT;
-use tenure_core::machine::Form;
+use tenure_core::machine::StateScope;
 use tenure_core::node::input::Input;
-use tenure_core::node::output::{Halt, OperatorEvent, Output, Why};
+use tenure_core::node::output::{HaltReason, OperatorEvent, Output, TransferReason};
 use tenure_core::replica::message::Message;
 
 /// The destination of an output.
@@ -204,10 +204,10 @@ impl World {
             Output::Configured { config } => self.configured(index, *config),
             Output::Event(note) => self.do_note(index, &note),
             Output::Halt {
-                reason: Halt::Removed { .. },
+                reason: HaltReason::Removed { .. },
             } => self.removed(index),
             Output::Halt {
-                reason: Halt::Role { .. },
+                reason: HaltReason::Role { .. },
             } => self.role_changed(index),
             Output::Halt { reason } => {
                 let detail = format!("server {}: {reason}", index + 1);
@@ -228,7 +228,7 @@ impl World {
         match note {
             OperatorEvent::Leading { .. } => {
                 self.marks.hit(Mark::Election);
-                let promoted = matches!(self.servers[index].kept, Some((Form::Witness, _)));
+                let promoted = matches!(self.servers[index].kept, Some((StateScope::Witness, _)));
                 self.marks.sometimes(promoted, Mark::PromotedLeads);
                 self.has_leader(index, true);
                 let drains = self.checkers.history.shared().drains(node_id(index));
@@ -243,8 +243,8 @@ impl World {
             OperatorEvent::HandingOver { to, why } => {
                 self.marks.hit(Mark::HandingOver);
                 self.marks
-                    .sometimes(*why == Why::Drains, Mark::HandsOverDrained);
-                if *why == Why::Location {
+                    .sometimes(*why == TransferReason::Drains, Mark::HandsOverDrained);
+                if *why == TransferReason::Location {
                     self.marks.hit(Mark::Relocated);
                     self.check_location(index, *to);
                 }

@@ -1,10 +1,10 @@
 //! The events of a run, by time.
 
-use super::failure_patterns::Step;
+use super::failure_patterns::PatternStep;
 use crate::Nanos;
 use crate::hardware::net::Frame;
 use crate::server::DiskDone;
-use crate::workload::Why;
+use crate::workload::WakeReason;
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use tenure_core::base::ids::{Fence, Tag};
@@ -53,7 +53,11 @@ pub(super) enum Event {
         reply: Box<Reply>,
     },
     /// A client wakes.
-    Client { client: usize, life: u64, why: Why },
+    Client {
+        client: usize,
+        life: u64,
+        why: WakeReason,
+    },
     /// A write arrives at the storage behind a lock.
     Store { key: Key, fence: Fence },
     /// A client decides what to do next.
@@ -61,7 +65,7 @@ pub(super) enum Event {
     /// The nemesis causes its next fault.
     Fault,
     /// The next step of a stable pattern, if it is still the one with this number.
-    Graph { number: u64, step: Step },
+    Graph { number: u64, step: PatternStep },
     /// The operator who closed the zone checks whether to open it again.
     Reopen,
     /// The operator checks whether users have their intended rights.
@@ -75,27 +79,27 @@ pub(super) enum Event {
 }
 
 #[derive(Debug)]
-struct Due {
+struct ScheduledEvent {
     at: Nanos,
     number: u64,
     event: Event,
 }
 
-impl PartialEq for Due {
+impl PartialEq for ScheduledEvent {
     fn eq(&self, other: &Self) -> bool {
         (self.at, self.number) == (other.at, other.number)
     }
 }
 
-impl Eq for Due {}
+impl Eq for ScheduledEvent {}
 
-impl PartialOrd for Due {
+impl PartialOrd for ScheduledEvent {
     fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
         Some(self.cmp(other))
     }
 }
 
-impl Ord for Due {
+impl Ord for ScheduledEvent {
     fn cmp(&self, other: &Self) -> std::cmp::Ordering {
         (self.at, self.number).cmp(&(other.at, other.number))
     }
@@ -104,17 +108,17 @@ impl Ord for Due {
 /// The future events, ordered by time. Events at the same time keep the order in which they were
 /// added.
 #[derive(Debug, Default)]
-pub(super) struct Queue {
-    due: BinaryHeap<Reverse<Due>>,
+pub(super) struct EventQueue {
+    due: BinaryHeap<Reverse<ScheduledEvent>>,
     number: u64,
 }
 
-impl Queue {
+impl EventQueue {
     /// Adds an event at the time `at`.
     pub(super) fn push(&mut self, at: Nanos, event: Event) {
         self.number += 1;
         let number = self.number;
-        self.due.push(Reverse(Due { at, number, event }));
+        self.due.push(Reverse(ScheduledEvent { at, number, event }));
     }
 
     /// Removes the next event.

@@ -1,19 +1,19 @@
-//! Creates one stable pattern of failures after another (see `Graph`). Each time it checks whether
+//! Creates one stable pattern of failures after another (see `FailurePattern`). Each time it checks whether
 //! a leader serves within the pattern's bound, after at most a few elections, and whether it stays.
 
 use super::World;
 use super::event::Event;
 use crate::Nanos;
-use crate::hardware::net::Loss;
+use crate::hardware::net::LostMessageKind;
 use crate::rand::Rand;
 use crate::run::coverage::Mark;
-use crate::scenario::failure_pattern::Graph;
+use crate::scenario::failure_pattern::FailurePattern;
 use crate::scenario::{MS, SECOND};
 use crate::server::{SITES, node_id};
 use std::time::Duration;
 use tenure_core::base::ids::{Ballot, Slot};
 use tenure_core::config::{Change, Role};
-use tenure_core::node::input::{Input, Space};
+use tenure_core::node::input::{DiskSpace, Input};
 
 /// The time without failures between two patterns.
 const WHOLE: Nanos = 2 * SECOND;
@@ -27,9 +27,8 @@ const SERVES: Duration = Duration::from_secs(1);
 /// The most elections until a leader stays.
 const ELECTIONS_MAX: u64 = 3;
 
-/// The steps of a pattern.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Step {
+pub(super) enum PatternStep {
     /// Repairs everything, and draws the next pattern.
     Mend,
     /// Creates the pattern.
@@ -46,7 +45,7 @@ pub(super) enum Step {
 
 /// A leader that must stay, with its ballot and the number of elections until then.
 #[derive(Clone, Copy, Debug)]
-struct Reign {
+struct StableLeader {
     leader: usize,
     ballot: Ballot,
     elections: u64,
@@ -54,11 +53,11 @@ struct Reign {
 
 /// The present pattern.
 #[derive(Debug)]
-pub(super) struct Graphs {
+pub(super) struct PatternState {
     rand: Rand,
-    graph: Graph,
+    graph: FailurePattern,
     /// The patterns that come next.
-    deck: Vec<Graph>,
+    deck: Vec<FailurePattern>,
     /// The number of the pattern. Steps that were planned for an earlier one are ignored.
     number: u64,
     /// The server that the pattern is about.
@@ -67,15 +66,15 @@ pub(super) struct Graphs {
     leader: usize,
     elections: u64,
     chosen: Slot,
-    reign: Option<Reign>,
+    reign: Option<StableLeader>,
     flapping: Option<(usize, usize, bool)>,
 }
 
-impl Graphs {
+impl PatternState {
     pub(super) fn new(seed: u64) -> Self {
         Self {
             rand: Rand::stream(seed, "graphs"),
-            graph: Graph::Whole,
+            graph: FailurePattern::Whole,
             deck: Vec::new(),
             number: 0,
             subject: 0,
@@ -88,34 +87,34 @@ impl Graphs {
     }
 }
 
-impl Graphs {
+impl PatternState {
     /// Draws the next pattern. Each one comes once before any is repeated.
-    fn draw(&mut self, servers: usize) -> Graph {
+    fn draw(&mut self, servers: usize) -> FailurePattern {
         if self.deck.is_empty() {
-            self.deck = Graph::deck(&mut self.rand, servers);
+            self.deck = FailurePattern::deck(&mut self.rand, servers);
         }
-        self.deck.pop().unwrap_or(Graph::Whole)
+        self.deck.pop().unwrap_or(FailurePattern::Whole)
     }
 }
 
 impl World {
-    pub(super) fn plan_graph(&mut self, after: Nanos, step: Step) {
+    pub(super) fn plan_graph(&mut self, after: Nanos, step: PatternStep) {
         let number = self.graphs.number;
         self.queue
             .push(self.now + after, Event::Graph { number, step });
     }
 
-    pub(super) fn graph(&mut self, number: u64, step: Step) {
+    pub(super) fn graph(&mut self, number: u64, step: PatternStep) {
         if self.graphs.number != number || self.phase != super::Phase::Safety {
             return;
         }
         match step {
-            Step::Mend => self.mend_graph(),
-            Step::Set => self.set_graph(),
-            Step::Bound => self.judge_bound(),
-            Step::Look => self.judge_reign(),
-            Step::Flap => self.flap(),
-            Step::Shun => self.cut_both(self.graphs.leader, self.graphs.subject),
+            PatternStep::Mend => self.mend_graph(),
+            PatternStep::Set => self.set_graph(),
+            PatternStep::Bound => self.judge_bound(),
+            PatternStep::Look => self.judge_reign(),
+            PatternStep::Flap => self.flap(),
+            PatternStep::Shun => self.cut_both(self.graphs.leader, self.graphs.subject),
         }
     }
 
@@ -126,7 +125,7 @@ impl World {
         self.mend();
         for index in 0..self.servers.len() {
             self.servers[index].mend_disk();
-            let space = Space::Enough;
+            let space = DiskSpace::Enough;
             self.order(index, Input::Space { space });
             self.queue
                 .push(self.now + MS, Event::PowerOn { server: index });
@@ -135,18 +134,18 @@ impl World {
         self.graphs.graph = match self.plan.host.arbiter {
             Some(arbiter) => {
                 self.change_arbiter(arbiter);
-                Graph::SiteLost
+                FailurePattern::SiteLost
             }
             None => self.graphs.draw(servers),
         };
-        if self.graphs.graph == Graph::Constrained {
+        if self.graphs.graph == FailurePattern::Constrained {
             // The server that will be the only one with a majority misses what is decided until
             // then.
             self.graphs.subject = self.graphs.rand.index(servers);
             let hub = self.graphs.subject;
             self.isolate(hub);
         }
-        self.plan_graph(WHOLE, Step::Set);
+        self.plan_graph(WHOLE, PatternStep::Set);
     }
 
     /// Sometimes makes the quorum-only server a full voter, or quorum-only again.
@@ -179,46 +178,46 @@ impl World {
         self.marks.hit(graph.mark());
         self.trace(leader, &format!("graph {graph:?}"));
         if self.hub_exists() {
-            self.plan_graph(graph.bound(), Step::Bound);
+            self.plan_graph(graph.bound(), PatternStep::Bound);
         }
-        self.plan_graph(graph.bound() + STAYS, Step::Mend);
+        self.plan_graph(graph.bound() + STAYS, PatternStep::Mend);
     }
 
-    fn apply_graph(&mut self, graph: Graph, leader: usize) {
+    fn apply_graph(&mut self, graph: FailurePattern, leader: usize) {
         let servers = self.servers.len();
         let mut order: Vec<usize> = (0..servers).collect();
         self.graphs.rand.shuffle(&mut order);
         let other = order[usize::from(order[0] == leader)];
         let any = order[0];
         match graph {
-            Graph::Whole => {}
-            Graph::Triangle => self.cut_both(any, order[1]),
-            Graph::QuorumLoss => self.keep_links(|a, b| a == other || b == other),
-            Graph::Constrained => {
+            FailurePattern::Whole => {}
+            FailurePattern::Triangle => self.cut_both(any, order[1]),
+            FailurePattern::QuorumLoss => self.keep_links(|a, b| a == other || b == other),
+            FailurePattern::Constrained => {
                 self.mend();
                 let hub = self.graphs.subject;
                 self.keep_links(|a, b| (a == hub || b == hub) && a != leader && b != leader);
             }
-            Graph::Chain => {
+            FailurePattern::Chain => {
                 let place = |server| order.iter().position(|at| *at == server).unwrap_or(0);
                 self.keep_links(|a, b| place(a).abs_diff(place(b)) == 1);
             }
-            Graph::Howard => {
+            FailurePattern::Howard => {
                 let place = |server| order.iter().position(|at| *at == server).unwrap_or(0);
                 self.keep_links(|a, b| {
                     let (low, high) = (place(a).min(place(b)), place(a).max(place(b)));
                     high < 3 || (low, high) == (1, 3) || (low, high) == (2, 4)
                 });
             }
-            Graph::Random => self.cut_some(),
-            Graph::Mute | Graph::Deaf => {
+            FailurePattern::Random => self.cut_some(),
+            FailurePattern::Mute | FailurePattern::Deaf => {
                 let one = if self.graphs.rand.chance(500_000) {
                     leader
                 } else {
                     other
                 };
                 for peer in (0..servers).filter(|peer| *peer != one) {
-                    let (from, to) = if graph == Graph::Mute {
+                    let (from, to) = if graph == FailurePattern::Mute {
                         (one, peer)
                     } else {
                         (peer, one)
@@ -226,29 +225,31 @@ impl World {
                     self.net.cut(from, to, true);
                 }
             }
-            Graph::OneWay => self.net.cut(any, order[1], true),
-            Graph::Flapping => {
+            FailurePattern::OneWay => self.net.cut(any, order[1], true),
+            FailurePattern::Flapping => {
                 self.graphs.flapping = Some((any, order[1], false));
-                self.plan_graph(MS, Step::Flap);
+                self.plan_graph(MS, PatternStep::Flap);
             }
-            Graph::Swizzle => self.swizzle(&order),
-            Graph::SiteLost => self.lose_site(),
-            Graph::Unelected | Graph::Shunned => self.stand_in_vain(graph, leader, other),
-            Graph::BlackHole
-            | Graph::SlowDisk
-            | Graph::HungDisk
-            | Graph::LowSpace
-            | Graph::Asked
-            | Graph::Killed
-            | Graph::Stopped
-            | Graph::CutOff => self.trouble_leader(graph, leader, other),
+            FailurePattern::Swizzle => self.swizzle(&order),
+            FailurePattern::SiteLost => self.lose_site(),
+            FailurePattern::Unelected | FailurePattern::Shunned => {
+                self.stand_in_vain(graph, leader, other)
+            }
+            FailurePattern::BlackHole
+            | FailurePattern::SlowDisk
+            | FailurePattern::HungDisk
+            | FailurePattern::LowSpace
+            | FailurePattern::Asked
+            | FailurePattern::Killed
+            | FailurePattern::Stopped
+            | FailurePattern::CutOff => self.trouble_leader(graph, leader, other),
         }
     }
 
-    fn trouble_leader(&mut self, graph: Graph, leader: usize, other: usize) {
+    fn trouble_leader(&mut self, graph: FailurePattern, leader: usize, other: usize) {
         let servers = self.servers.len();
         match graph {
-            Graph::BlackHole => {
+            FailurePattern::BlackHole => {
                 // A limit that is small enough to matter at once. With a larger one a leader that
                 // gets only small requests could decide for seconds.
                 let bytes_max = self.graphs.rand.log_uniform(20, 28) as usize;
@@ -256,48 +257,53 @@ impl World {
                     self.net.black_hole(leader, peer, Some(bytes_max));
                 }
             }
-            Graph::SlowDisk => {
+            FailurePattern::SlowDisk => {
                 let times = 50 * MS / self.plan.host.sync_mean;
                 self.servers[leader].slow_disk(times.max(100));
             }
-            Graph::HungDisk => {
+            FailurePattern::HungDisk => {
                 let until = self.now + graph.bound() + STAYS;
                 self.servers[leader].hang_disk(until);
             }
-            Graph::LowSpace => self.order(leader, Input::Space { space: Space::Low }),
-            Graph::Asked => {
+            FailurePattern::LowSpace => self.order(
+                leader,
+                Input::Space {
+                    space: DiskSpace::Low,
+                },
+            ),
+            FailurePattern::Asked => {
                 let asked = self.graphs.rand.index(servers);
                 let to = self.graphs.rand.chance(500_000).then(|| node_id(other));
                 self.order(asked, Input::HandOver { to });
             }
-            Graph::Killed => {
+            FailurePattern::Killed => {
                 self.crash(leader, Mark::Crash);
                 for peer in (0..servers).filter(|peer| *peer != leader) {
                     self.hint(peer, leader, false);
                 }
             }
-            Graph::Stopped => self.pause(leader, graph.bound() + STAYS),
-            Graph::CutOff => self.keep_links(|a, b| a != leader && b != leader),
-            Graph::Whole
-            | Graph::Triangle
-            | Graph::QuorumLoss
-            | Graph::Constrained
-            | Graph::Chain
-            | Graph::Howard
-            | Graph::Random
-            | Graph::Mute
-            | Graph::Deaf
-            | Graph::OneWay
-            | Graph::Flapping
-            | Graph::Swizzle
-            | Graph::Unelected
-            | Graph::Shunned
-            | Graph::SiteLost => {}
+            FailurePattern::Stopped => self.pause(leader, graph.bound() + STAYS),
+            FailurePattern::CutOff => self.keep_links(|a, b| a != leader && b != leader),
+            FailurePattern::Whole
+            | FailurePattern::Triangle
+            | FailurePattern::QuorumLoss
+            | FailurePattern::Constrained
+            | FailurePattern::Chain
+            | FailurePattern::Howard
+            | FailurePattern::Random
+            | FailurePattern::Mute
+            | FailurePattern::Deaf
+            | FailurePattern::OneWay
+            | FailurePattern::Flapping
+            | FailurePattern::Swizzle
+            | FailurePattern::Unelected
+            | FailurePattern::Shunned
+            | FailurePattern::SiteLost => {}
         }
     }
 
     /// A server is told to stand for election, but its prepares reach no peer, or one too few.
-    fn stand_in_vain(&mut self, graph: Graph, leader: usize, candidate: usize) {
+    fn stand_in_vain(&mut self, graph: FailurePattern, leader: usize, candidate: usize) {
         self.graphs.subject = candidate;
         let servers = self.servers.len();
         let asks_one = servers > 3 && self.graphs.rand.chance(500_000);
@@ -306,15 +312,16 @@ impl World {
             .collect();
         let asked = asks_one.then(|| others[self.graphs.rand.index(others.len())]);
         for peer in (0..servers).filter(|peer| Some(*peer) != asked) {
-            self.net.lose(candidate, peer, Some(Loss::Prepares));
+            self.net
+                .lose(candidate, peer, Some(LostMessageKind::Prepares));
         }
         for peer in asked.into_iter().chain([candidate]) {
-            self.net.lose(leader, peer, Some(Loss::Accepts));
+            self.net.lose(leader, peer, Some(LostMessageKind::Accepts));
         }
         let to = Some(node_id(candidate));
         self.order(leader, Input::HandOver { to });
-        if graph == Graph::Shunned {
-            self.plan_graph(100 * MS, Step::Shun);
+        if graph == FailurePattern::Shunned {
+            self.plan_graph(100 * MS, PatternStep::Shun);
         }
     }
 
@@ -351,7 +358,7 @@ impl World {
     }
 
     fn swizzle(&mut self, order: &[usize]) {
-        let half = Graph::Swizzle.bound() / 4;
+        let half = FailurePattern::Swizzle.bound() / 4;
         for (place, server) in order.iter().enumerate() {
             let until = self.now + half + self.graphs.rand.below(half);
             let until = until + place as u64 * MS;
@@ -372,7 +379,7 @@ impl World {
             self.hint(one, other, cut);
         }
         let after = self.graphs.rand.log_uniform(5 * MS, 400 * MS);
-        self.plan_graph(after, Step::Flap);
+        self.plan_graph(after, PatternStep::Flap);
     }
 
     fn works(&self, index: usize) -> bool {
@@ -448,12 +455,12 @@ impl World {
             || format!("{graph:?}: {taken} elections"),
         );
         if let Some((leader, ballot)) = ruler {
-            self.graphs.reign = Some(Reign {
+            self.graphs.reign = Some(StableLeader {
                 leader,
                 ballot,
                 elections,
             });
-            self.plan_graph(SECOND, Step::Look);
+            self.plan_graph(SECOND, PatternStep::Look);
         }
     }
 
@@ -489,7 +496,7 @@ impl World {
     fn judge_service(&mut self, leader: usize) {
         let graph = self.graphs.graph;
         // The old leader can't send large frames, or can't promise the new leader anything.
-        let is_troubled = matches!(graph, Graph::BlackHole | Graph::HungDisk);
+        let is_troubled = matches!(graph, FailurePattern::BlackHole | FailurePattern::HungDisk);
         for index in 0..self.servers.len() {
             let reaches = index == leader || self.meet(index, leader);
             let reaches =
@@ -526,6 +533,6 @@ impl World {
         );
         self.judge_hubs();
         self.judge_service(reign.leader);
-        self.plan_graph(SECOND, Step::Look);
+        self.plan_graph(SECOND, PatternStep::Look);
     }
 }

@@ -5,7 +5,7 @@ use super::event::Event;
 use super::{Phase, World};
 use crate::run::coverage::Mark;
 use crate::scenario::SECOND;
-use crate::server::{Lost, index_of, node_id};
+use crate::server::{DataLoss, index_of, node_id};
 use tenure_core::base::ids::{ClusterId, Slot};
 use tenure_core::config::Config;
 use tenure_core::config::bootstrap::Bootstrap;
@@ -126,9 +126,9 @@ impl World {
         // A server that joined later has not met all others, so it does not know which of them lost
         // a directory before.
         let how = if is_fixed && self.nemesis.chance(500_000) {
-            Lost::Formatted
+            DataLoss::Formatted
         } else {
-            Lost::Asks
+            DataLoss::Asks
         };
         self.crash(index, Mark::Crash);
         self.marks.hit(Mark::Wiped);

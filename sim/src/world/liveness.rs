@@ -6,8 +6,8 @@ use crate::run::coverage::Mark;
 use crate::scenario::SECOND;
 use crate::server::{index_of, node_id};
 use crate::workload::ZONE;
-use tenure_core::config::{Change, Member, Role, Shared};
-use tenure_core::machine::Form;
+use tenure_core::config::{Change, Member, Role, SharedConfig};
+use tenure_core::machine::StateScope;
 
 /// A request that began this long before the end must have its final answer.
 const PATIENCE: crate::Nanos = 8 * SECOND;
@@ -64,7 +64,7 @@ impl World {
     }
 
     /// Checks that the changes of members are complete, if all members are healthy.
-    fn check_member_changes(&mut self, shared: &Shared) {
+    fn check_member_changes(&mut self, shared: &SharedConfig) {
         let mut members = shared.members().iter().filter(|member| member.is_in());
         if !members.all(|member| self.servers[index_of(member.node)].is_whole()) {
             return;
@@ -163,7 +163,7 @@ impl World {
             let drains = shared.drains(node);
             could_lead |= is_current && !drains && membership.role(node) == Some(Role::Voter);
             drained = drained.or((drains && view.role == "leader").then_some(node));
-            if view.applied == chosen && view.machine.form() == Form::Full {
+            if view.applied == chosen && view.machine.form() == StateScope::Full {
                 let (mine, theirs) = (
                     self.checkers.history.state_hash(),
                     view.machine.state_hash(),

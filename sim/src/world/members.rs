@@ -8,15 +8,15 @@ use crate::scenario::{Fault, MS};
 use crate::server::{index_of, member, node_id};
 use crate::workload::operator;
 use tenure_core::base::ids::NodeId;
-use tenure_core::config::{Change, Member, PlannedRole, Role, Shared};
-use tenure_core::machine::Form;
+use tenure_core::config::{Change, Member, PlannedRole, Role, SharedConfig};
+use tenure_core::machine::StateScope;
 
 /// How often a new server checks whether it is a member.
 const JOIN_EVERY: Nanos = 100 * MS;
 
 impl World {
     /// A running member for the operator's request; the first server if none runs.
-    pub(super) fn asked_server(&mut self, shared: &Shared) -> usize {
+    pub(super) fn asked_server(&mut self, shared: &SharedConfig) -> usize {
         let members = shared.members().iter();
         let members = members.map(|member| index_of(member.node));
         let runs = members.filter(|index| self.servers[*index].process_ref().is_some());
@@ -57,13 +57,13 @@ impl World {
     }
 
     /// An operator, who has seen `shared`, asks a server for a change of it.
-    pub(super) fn ask_for(&mut self, index: usize, shared: &Shared, change: Change) {
+    pub(super) fn ask_for(&mut self, index: usize, shared: &SharedConfig, change: Change) {
         self.orders += 1;
         self.order(index, operator::asks(shared, change, self.orders));
     }
 
     /// Disconnects an observer that is to become a voter. No other server may wait for it.
-    fn cut_off_learner(&mut self, shared: &Shared) {
+    fn cut_off_learner(&mut self, shared: &SharedConfig) {
         let mut members = shared.members().iter();
         let learns = |member: &&Member| matches!(member.next, Some(PlannedRole::Become(_)));
         if let Some(learner) = members.find(learns) {
@@ -85,7 +85,7 @@ impl World {
         self.marks.sometimes(learns, Mark::StuckLearner);
     }
 
-    fn wanted_change(&mut self, shared: &Shared, trouble: Fault) -> Option<Change> {
+    fn wanted_change(&mut self, shared: &SharedConfig, trouble: Fault) -> Option<Change> {
         let members = shared.members();
         let any: NodeId = members[self.nemesis.index(members.len())].node;
         let voters = if trouble == Fault::ChangeRole { 5 } else { 7 };
@@ -118,14 +118,14 @@ impl World {
     }
 
     /// A member that lost its disk. It is replaced first.
-    fn lost_member(&self, shared: &Shared) -> Option<NodeId> {
+    fn lost_member(&self, shared: &SharedConfig) -> Option<NodeId> {
         let mut nodes = shared.members().iter().map(|member| member.node);
         nodes.find(|node| self.servers[index_of(*node)].is_lost())
     }
 
     /// Drains a member, or ends that. Fewer than half of the members drain at once, because clients
     /// try any server and must find one that serves.
-    fn wanted_drain(&mut self, shared: &Shared, any: NodeId) -> Change {
+    fn wanted_drain(&mut self, shared: &SharedConfig, any: NodeId) -> Change {
         let members = shared.members().iter().map(|member| member.node);
         let drained: Vec<NodeId> = members.filter(|node| shared.drains(*node)).collect();
         let is_enough = drained.len() >= shared.members().len().saturating_sub(1) / 2;
@@ -141,7 +141,7 @@ impl World {
 
     /// The next step of an invitation: approves a server that asked, lets an invited server ask
     /// (sometimes with a wrong secret), or invites one.
-    fn wanted_guest(&mut self, shared: &Shared, fresh: Option<Member>) -> Option<Change> {
+    fn wanted_guest(&mut self, shared: &SharedConfig, fresh: Option<Member>) -> Option<Change> {
         let asks = |member: &&Member| matches!(member.next, Some(PlannedRole::Ask(_)));
         if let Some(asked) = shared.members().iter().find(asks) {
             return Some(Change::Approve { node: asked.node });
@@ -167,7 +167,7 @@ impl World {
     }
 
     /// Cancels the planned change of a member, if there is one.
-    fn wanted_back(&mut self, shared: &Shared) -> Option<Change> {
+    fn wanted_back(&mut self, shared: &SharedConfig) -> Option<Change> {
         let mut waiting = shared
             .members()
             .iter()
@@ -228,8 +228,8 @@ impl World {
         };
         let was = process.node.view().machine.form();
         self.marks.hit(match was {
-            Form::Full => Mark::BecameWitness,
-            Form::Witness => Mark::BecameVoter,
+            StateScope::Full => Mark::BecameWitness,
+            StateScope::Witness => Mark::BecameVoter,
         });
         // The restart added two to the number of its start. If the number is higher, the server was
         // down in between, and its role may have changed then.
@@ -257,7 +257,7 @@ impl World {
 
 /// Whether this change could leave fewer than two voters whose clocks count, together with the
 /// changes in progress.
-fn leaves_one_clock(shared: &Shared, change: &Change) -> bool {
+fn leaves_one_clock(shared: &SharedConfig, change: &Change) -> bool {
     let is_less = match change {
         Change::Remove { .. } => true,
         Change::Role { role, .. } => *role == Role::Observer,

@@ -1,7 +1,7 @@
 //! Shows the state and outputs of a server to the checkers, after each of its rounds.
 
 use super::{Phase, World};
-use crate::check::promises::Part;
+use crate::check::promises::PromisePart;
 use crate::checkers::Checkers;
 use crate::run::coverage::{Mark, Marks};
 use crate::server::{Server, index_of, node_id};
@@ -250,7 +250,7 @@ impl Checkers {
         };
         let (promises, errors) = (&mut self.promises[index], &mut self.errors);
         promises.on_say_promise(index, *ballot, errors);
-        let part = Part {
+        let part = PromisePart {
             ballot: *ballot,
             first: (*first).max(decided.next()),
             next: *next,

@@ -4,9 +4,9 @@ use super::World;
 use crate::Nanos;
 use crate::run::coverage::Mark;
 use crate::scenario::MS;
-use crate::server::Fetched;
+use crate::server::FetchedChunk;
 use tenure_core::base::ids::{Boot, SnapshotId};
-use tenure_core::machine::Form;
+use tenure_core::machine::StateScope;
 use tenure_core::node::input::Input;
 use tenure_core::node::output::Output;
 use tenure_core::replica::message::Message;
@@ -47,7 +47,8 @@ impl World {
             Output::LoadChunk { id, index: chunk } => {
                 let bytes = server.load_chunk(id, chunk);
                 let view = server.process_ref().map(|process| process.node.view());
-                let is_witness = view.is_some_and(|view| view.machine.form() == Form::Witness);
+                let is_witness =
+                    view.is_some_and(|view| view.machine.form() == StateScope::Witness);
                 marks.sometimes(is_witness && bytes.is_some(), Mark::OpaqueServed);
                 let loaded = Input::ChunkLoaded {
                     id,
@@ -86,11 +87,11 @@ impl World {
             && !process.snapshots.is_busy()
             && process.done_with.is_none_or(|done| done.slot < id.slot)
         {
-            let resumed = |last: Fetched| last.id == *id && last.source.0 != source.0;
+            let resumed = |last: FetchedChunk| last.id == *id && last.source.0 != source.0;
             let resumed = process.fetched.is_some_and(resumed);
             self.marks.sometimes(resumed, Mark::TransferResumed);
             let id = *id;
-            process.fetched = Some(Fetched { id, source, at });
+            process.fetched = Some(FetchedChunk { id, source, at });
         }
     }
 
@@ -108,7 +109,7 @@ impl World {
         let view = process.node.view();
         let leads = view.role == "leader" && id.slot > view.decided;
         self.marks.sometimes(leads, Mark::OfferedWhileLeading);
-        let is_cut = |last: &mut Fetched| {
+        let is_cut = |last: &mut FetchedChunk| {
             last.source == source && last.id.slot < id.slot && now - last.at < FRESH
         };
         let Some(last) = process.fetched.take_if(is_cut) else {

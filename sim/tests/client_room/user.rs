@@ -7,13 +7,13 @@ use tenure_core::base::ids::{ClusterId, Fence, Seed, TraceId};
 use tenure_core::base::time::HostTime;
 use tenure_core::base::token::{ApiKey, PrivateKey};
 use tenure_core::client::{
-    CallId, Client, Input, LinkId, News, Output, SessionSettings, Settings, Want,
+    CallId, Client, ClientCall, GrantEvent, Input, LinkId, Output, SessionSettings, Settings,
 };
-use tenure_core::node::input::{Ask, Proof};
+use tenure_core::node::input::{ClientRequest, Proof};
 use tenure_core::protocol::answer::Answer;
-use tenure_core::protocol::command::{Acquire, Life, Mode};
+use tenure_core::protocol::command::{Acquire, Lifetime, Mode};
 use tenure_core::protocol::key::Key;
-use tenure_core::protocol::lock_set::Parts;
+use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::wire::client::ServerMessage;
 use tenure_sim::rand::Rand;
 
@@ -78,7 +78,7 @@ pub(crate) struct User {
 }
 
 /// An action of a program that the simulated world must carry out or check.
-pub(crate) enum Act {
+pub(crate) enum UserAction {
     Connect(LinkId, usize),
     Disconnect(LinkId),
     Send(LinkId, Bytes),
@@ -157,7 +157,7 @@ impl User {
     /// Lets one task take a lock, renew or release one, give up a claim, or push an item.
     pub(crate) fn decide(&mut self, rand: &mut Rand) -> Option<Input> {
         if rand.below(12) == 0 {
-            let push = Want::Ask(self.push());
+            let push = ClientCall::Ask(self.push());
             return Some(self.call(push));
         }
         let task = rand.index(TASKS);
@@ -166,11 +166,11 @@ impl User {
             let want = match rand.below(4) {
                 0 => {
                     self.held.remove(&fence);
-                    Want::Release { fence }
+                    ClientCall::Release { fence }
                 }
                 1 if proof.session.is_none() => {
                     let ttl_ms = Some([600, 3_000][rand.index(2)]);
-                    Want::Ask(Ask::Renew { proof, ttl_ms })
+                    ClientCall::Ask(ClientRequest::Renew { proof, ttl_ms })
                 }
                 _ => return None,
             };
@@ -182,14 +182,14 @@ impl User {
         Some(self.claim(rand))
     }
 
-    fn call(&mut self, want: Want) -> Input {
+    fn call(&mut self, want: ClientCall) -> Input {
         self.calls += 1;
         let call = CallId(self.calls);
         Input::Call { call, want }
     }
 
     fn claim(&mut self, rand: &mut Rand) -> Input {
-        let lease = Life::Lease {
+        let lease = Lifetime::Lease {
             ttl_ms: rand.range(600, 2_000),
         };
         let by_session = self.session && rand.below(2) > 0;
@@ -198,19 +198,19 @@ impl User {
             wait_ms: [0, rand.range(1, 4_000)][rand.index(2)],
             delay_ms: [0, 0, rand.range(1, 2_000)][rand.index(3)],
             ..Acquire::of(
-                Parts::one(key.clone(), Mode::Exclusive),
-                if by_session { Life::Session } else { lease },
+                LockSet::one(key.clone(), Mode::Exclusive),
+                if by_session { Lifetime::Session } else { lease },
             )
         };
         let renew = rand.below(4) > 0;
-        let input = self.call(Want::Acquire { acquire, renew });
+        let input = self.call(ClientCall::Acquire { acquire, renew });
         self.claims.insert(CallId(self.calls), key);
         input
     }
 
     /// A push with data of its own.
-    fn push(&self) -> Ask {
-        Ask::Push {
+    fn push(&self) -> ClientRequest {
+        ClientRequest::Push {
             channel: queue(),
             data: Bytes::from(format!("{}/{}", self.number, self.calls)),
             replace: false,
@@ -226,13 +226,13 @@ impl User {
         let claims = std::mem::take(&mut self.claims).into_keys();
         let mut inputs: Vec<Input> = claims.map(|call| Input::Abandon { call }).collect();
         for fence in std::mem::take(&mut self.held).into_keys() {
-            inputs.push(self.call(Want::Release { fence }));
+            inputs.push(self.call(ClientCall::Release { fence }));
         }
         inputs
     }
 
     /// Gives the client one input, and flushes it.
-    pub(crate) fn step(&mut self, now: u64, input: Input) -> Vec<Act> {
+    pub(crate) fn step(&mut self, now: u64, input: Input) -> Vec<UserAction> {
         let mut out = Vec::new();
         let now = self.clock.read(now);
         self.client.step(now, input, &mut out);
@@ -242,11 +242,11 @@ impl User {
             .collect()
     }
 
-    fn act(&mut self, output: Output) -> Option<Act> {
+    fn act(&mut self, output: Output) -> Option<UserAction> {
         match output {
-            Output::Connect { link, server } => Some(Act::Connect(link, server)),
-            Output::Disconnect { link } => Some(Act::Disconnect(link)),
-            Output::Send { link, bytes } => Some(Act::Send(link, bytes)),
+            Output::Connect { link, server } => Some(UserAction::Connect(link, server)),
+            Output::Disconnect { link } => Some(UserAction::Disconnect(link)),
+            Output::Send { link, bytes } => Some(UserAction::Send(link, bytes)),
             Output::Answer { call, result } => {
                 self.claims.remove(&call);
                 let Ok(ServerMessage::Decided {
@@ -259,29 +259,29 @@ impl User {
                 };
                 self.grants += 1;
                 self.held.insert(grant.fence, Proof::of(&grant, token));
-                Some(Act::Believes {
+                Some(UserAction::Believes {
                     key: grant.key().clone(),
                     replayed: grant.replayed,
                     fresh: true,
                 })
             }
             Output::Grant { fence, news } => match news {
-                News::Until(_) | News::Revoked { .. } => {
+                GrantEvent::Until(_) | GrantEvent::Revoked { .. } => {
                     let key = self.held.get(&fence)?.key.clone();
                     let (replayed, fresh) = (false, false);
-                    Some(Act::Believes {
+                    Some(UserAction::Believes {
                         key,
                         replayed,
                         fresh,
                     })
                 }
-                News::Jeopardy => None,
-                News::Lost(_) => {
+                GrantEvent::Jeopardy => None,
+                GrantEvent::Lost(_) => {
                     self.held.remove(&fence);
-                    Some(Act::Lost)
+                    Some(UserAction::Lost)
                 }
             },
-            Output::SessionLost(_) => Some(Act::SessionLost),
+            Output::SessionLost(_) => Some(UserAction::SessionLost),
         }
     }
 }

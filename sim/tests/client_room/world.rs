@@ -3,9 +3,9 @@
 mod checks;
 mod connections;
 
-use super::user::{Act, Clock, User};
+use super::user::{Clock, User, UserAction};
 use bytes::{Bytes, BytesMut};
-use connections::Line;
+use connections::SimConnection;
 use std::collections::{BTreeMap, VecDeque};
 use tenure_core::base::hash::hash64_after;
 use tenure_core::base::ids::{Boot, ClusterId, Fence, NodeId, Seed};
@@ -13,9 +13,9 @@ use tenure_core::client::{Input as ToClient, LinkId};
 use tenure_core::config::{Config, Member};
 use tenure_core::node::input::Input;
 use tenure_core::node::output::{OperatorEvent, Output};
-use tenure_core::node::{Node, Origin, Secrets};
+use tenure_core::node::{InitialState, Node, Secrets};
 use tenure_core::replica::message::Message;
-use tenure_core::replica::record::Recovered;
+use tenure_core::replica::record::RecoveredState;
 use tenure_core::wire::client::ServerConnection;
 use tenure_sim::rand::Rand;
 
@@ -29,7 +29,7 @@ const THAW: u64 = FAULTS_END + 70_000 * MS;
 
 /// Counts what happened, so that a test can check that the faults had an effect.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub(crate) struct Seen {
+pub(crate) struct RunStats {
     pub(crate) grants: u64,
     pub(crate) extended: u64,
     pub(crate) replayed: u64,
@@ -45,7 +45,7 @@ pub(crate) struct Seen {
     pub(crate) abandoned_beside: u64,
 }
 
-impl Seen {
+impl RunStats {
     pub(crate) fn add(&mut self, other: &Self) {
         self.grants += other.grants;
         self.extended += other.extended;
@@ -93,7 +93,7 @@ pub(crate) struct World {
     events: BTreeMap<(u64, u64), Event>,
     servers: Vec<Server>,
     users: Vec<User>,
-    lines: BTreeMap<Conn, Line>,
+    lines: BTreeMap<Conn, SimConnection>,
     /// Until when each program is disconnected from all servers.
     cut: Vec<u64>,
     /// The next wake-up of each node and of each program. Earlier ones are ignored.
@@ -102,7 +102,7 @@ pub(crate) struct World {
     trace: u64,
     /// Whether programs stop asking for locks.
     is_over: bool,
-    pub(crate) seen: Seen,
+    pub(crate) seen: RunStats,
 }
 
 impl World {
@@ -122,7 +122,7 @@ impl World {
             rand,
             trace: 0,
             is_over: false,
-            seen: Seen::default(),
+            seen: RunStats::default(),
         };
         for at in 0..SERVERS {
             world.after(0, Event::NodeWakes(at));
@@ -324,16 +324,16 @@ impl World {
         }
     }
 
-    fn act(&mut self, at: usize, act: Act) {
+    fn act(&mut self, at: usize, act: UserAction) {
         match act {
-            Act::Connect(link, server) => {
+            UserAction::Connect(link, server) => {
                 self.users[at].link = Some((link, server));
                 let delay = self.rand.range(MS / 5, 3 * MS);
                 self.after(delay, Event::Connects((at, link), server));
             }
-            Act::Disconnect(link) => self.disconnects((at, link)),
-            Act::Send(link, bytes) => self.carry((at, link), 0, bytes),
-            Act::Believes {
+            UserAction::Disconnect(link) => self.disconnects((at, link)),
+            UserAction::Send(link, bytes) => self.carry((at, link), 0, bytes),
+            UserAction::Believes {
                 key,
                 replayed,
                 fresh,
@@ -344,8 +344,8 @@ impl World {
                 self.trace = hash64_after(self.trace, &self.now.to_le_bytes());
                 self.check_beliefs(&key);
             }
-            Act::Lost => self.seen.lost += 1,
-            Act::SessionLost => self.seen.sessions_lost += 1,
+            UserAction::Lost => self.seen.lost += 1,
+            UserAction::SessionLost => self.seen.sessions_lost += 1,
         }
     }
 
@@ -407,9 +407,9 @@ fn server(at: usize, rand: &mut Rand) -> Server {
     };
     let members = (0..SERVERS).map(member).collect();
     let config = Config::new(ClusterId([7; 16]), node_id(at), members).expect("a good config");
-    let recovered = Recovered {
+    let recovered = RecoveredState {
         boot: Boot::new(1),
-        ..Recovered::default()
+        ..RecoveredState::default()
     };
     let clock = Clock::draw(rand);
     let secrets = Secrets::new([9; 32]);
@@ -418,7 +418,7 @@ fn server(at: usize, rand: &mut Rand) -> Server {
     Server {
         node: Node::boot(
             &config,
-            Origin::of(&config, floor),
+            InitialState::of(&config, floor),
             recovered,
             None,
             &secrets,

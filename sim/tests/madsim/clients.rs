@@ -1,11 +1,11 @@
 //! Programs that take locks through the real client.
 
 use crate::cluster::{dialer, endpoints};
-use crate::recorder::Witness;
+use crate::recorder::Recorder;
 use madsim::rand::{Rng as _, thread_rng};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
-use tenure_client::{Client, Error, Failed, Guard, News, Options, SessionOptions, codes};
+use tenure_client::{Client, Error, Failed, GrantEvent, Guard, Options, SessionOptions, codes};
 use tenure_core::base::time::HostTime;
 use tenure_rt::sync::watch;
 use tenure_rt::{clock, select};
@@ -20,7 +20,7 @@ pub(crate) const STUCK: Duration = Duration::from_secs(30);
 /// The state that all clients of a run share.
 #[derive(Clone)]
 pub(crate) struct Shared {
-    witness: Arc<Mutex<Witness>>,
+    witness: Arc<Mutex<Recorder>>,
     stop: watch::Receiver<bool>,
     /// The number of acknowledged locks that are never released.
     kept: Arc<watch::Sender<u64>>,
@@ -41,7 +41,7 @@ impl Shared {
         kept.changed().await.expect("it is kept here");
     }
 
-    pub(crate) fn witness(&self) -> MutexGuard<'_, Witness> {
+    pub(crate) fn witness(&self) -> MutexGuard<'_, Recorder> {
         self.witness.lock().expect("no test panics in it")
     }
 
@@ -121,7 +121,7 @@ async fn hold(id: u64, shared: &Shared, name: &str, reads: bool, mut guard: Guar
         };
         let until = until(&guard);
         shared.witness().believes(clock::now(), name, id, until);
-        if let News::Lost(_) = news {
+        if let GrantEvent::Lost(_) = news {
             shared.witness().ended(clock::now(), name, id);
             shared.witness().lost += 1;
             return;

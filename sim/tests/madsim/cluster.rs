@@ -11,14 +11,14 @@ use tenure_core::base::time::HostTime;
 use tenure_core::config::{Config, Member};
 use tenure_core::node::input::Input;
 use tenure_core::node::output::Output;
-use tenure_core::node::{Node, Origin, Secrets};
+use tenure_core::node::{InitialState, Node, Secrets};
 use tenure_core::wire::peer::PeerHandshake;
-use tenure_host::{Host, HostOptions, Metrics, NodeSender, Status, Steps, SyncMode};
-use tenure_http::{Keyring, Served};
+use tenure_host::{Host, HostOptions, Metrics, NodeInterface, NodeSender, Status, SyncMode};
+use tenure_http::{HttpServerConfig, Keyring};
 use tenure_rt::connection_limit::ConnectionLimit;
 use tenure_rt::net::{Dialer, Listener, OnLoopback, resolve};
 use tenure_rt::sync::watch;
-use tenure_rt::tls::{Authorities, Connector, Given, OwnCertificate, Port, TlsAcceptor};
+use tenure_rt::tls::{Authorities, Connector, LocalCertificate, OperatorCerts, Port, TlsAcceptor};
 use tenure_rt::{clock, spawn};
 use tenure_tcp::{Contacts, Mesh, native};
 
@@ -59,7 +59,7 @@ fn authorities() -> Authorities {
 
 /// Connects native clients. All protocols but HTTP are encrypted.
 pub(crate) fn dialer() -> Dialer {
-    let root = OwnCertificate::root(&authorities()).expect("the key is good");
+    let root = LocalCertificate::root(&authorities()).expect("the key is good");
     Dialer::with(Connector::within(&root), OnLoopback::Tls)
 }
 
@@ -100,12 +100,12 @@ impl Cluster {
 }
 
 /// A node whose invariants are checked from time to time.
-struct Audited {
+struct AuditedNode {
     node: Node,
     steps: u64,
 }
 
-impl Steps for Audited {
+impl NodeInterface for AuditedNode {
     fn step(&mut self, now: HostTime, input: Input, out: &mut Vec<Output>) {
         self.node.step(now, input, out);
         self.steps += 1;
@@ -121,19 +121,19 @@ impl Steps for Audited {
 
 /// The identity with which a server speaks TLS.
 struct Tls {
-    server: OwnCertificate,
+    server: LocalCertificate,
 }
 
 impl Tls {
     fn new() -> Self {
-        let server = OwnCertificate::server(&authorities(), Vec::new());
+        let server = LocalCertificate::server(&authorities(), Vec::new());
         Self {
             server: server.expect("the key is good"),
         }
     }
 
     fn acceptor(&self, port: Port) -> TlsAcceptor {
-        TlsAcceptor::new(&self.server, &Given::default(), port)
+        TlsAcceptor::new(&self.server, &OperatorCerts::default(), port)
     }
 
     fn dialer(&self) -> Dialer {
@@ -171,7 +171,7 @@ async fn serve(me: NodeId, statuses: Statuses) {
     let places = ConnectionLimit::of_one(CLIENTS_MAX);
     let clients = native::serve(for_clients, published.clone(), sender.clone(), places);
     drop(spawn(clients));
-    let served = Served {
+    let served = HttpServerConfig {
         config: published,
         genesis: config.shared().encode(),
         sender,
@@ -191,7 +191,7 @@ async fn serve(me: NodeId, statuses: Statuses) {
 
     let node = Node::boot(
         &config,
-        Origin::of(&config, Fence::new(clock::since_1970().as_secs() << 20)),
+        InitialState::of(&config, Fence::new(clock::since_1970().as_secs() << 20)),
         recovered,
         None,
         &Secrets::new(TOKEN_KEY),
@@ -203,7 +203,7 @@ async fn serve(me: NodeId, statuses: Statuses) {
         sync: SyncMode::Inline,
         metrics: Metrics::default(),
     };
-    let audited = Audited { node, steps: 0 };
+    let audited = AuditedNode { node, steps: 0 };
     let host = Host::new(audited, log, mesh, inbox, options).publishing(publisher);
     let status = host.status();
     {

@@ -15,15 +15,17 @@ use tenure_core::base::ids::{
 };
 use tenure_core::config::Membership;
 use tenure_core::entry::Entry;
-use tenure_core::replica::record::{Record, Recovered};
-use tenure_core::wal::recovery::{Floor, Recovery, Verdict};
-use tenure_core::wal::superblock::{self, COPIES, COPY_BYTES, COPY_STRIDE, Durable, Pending};
-use tenure_core::wal::writer::{AppendError, Writer};
-use tenure_core::wal::{ATOM_BYTES, LogIdentity, Sizes};
-use tenure_host::{Appended, DiskJob, Group, Log};
+use tenure_core::replica::record::{Record, RecoveredState};
+use tenure_core::wal::recovery::{Recovery, SnapshotFloor, TailVerdict};
+use tenure_core::wal::superblock::{
+    self, COPIES, COPY_BYTES, COPY_STRIDE, DurableSuperblock, PendingSuperblock,
+};
+use tenure_core::wal::writer::{AppendError, LogWriter};
+use tenure_core::wal::{ATOM_BYTES, LogIdentity, SegmentSizes};
+use tenure_host::{Appended, DiskJob, Log, SealedGroup};
 
 /// Small segments, so that a run fills several.
-const SIZES: Sizes = Sizes::new(64 << 10, 128 << 10);
+const SIZES: SegmentSizes = SegmentSizes::new(64 << 10, 128 << 10);
 /// The duration of a sync, in half of the runs and in the others. The second is longer than the
 /// network delay, so an answer that did not wait for the disks arrives well before they have
 /// synced.
@@ -32,7 +34,7 @@ const SLOW_SYNC_US: std::ops::Range<u64> = 20_000..60_000;
 
 /// Counts what happened to all disks of a run.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub(crate) struct Tally {
+pub(crate) struct DiskStats {
     /// The number of power cuts.
     pub(crate) cuts: u64,
     /// The number of sectors of 512 bytes that were written, not synced, and lost.
@@ -43,7 +45,7 @@ pub(crate) struct Tally {
     pub(crate) syncs: u64,
 }
 
-impl Tally {
+impl DiskStats {
     pub(crate) const fn add(&mut self, other: &Self) {
         self.cuts += other.cuts;
         self.atoms_lost += other.atoms_lost;
@@ -54,7 +56,7 @@ impl Tally {
 
 /// The kind of the disks in a run.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub(crate) enum Disk {
+pub(crate) enum DiskKind {
     /// Synced data survives a power cut.
     #[default]
     Honest,
@@ -132,8 +134,8 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 pub(crate) struct Disks {
     rng: GlobalRng,
     images: Mutex<BTreeMap<NodeId, Shared>>,
-    tally: Arc<Mutex<Tally>>,
-    kind: Arc<Mutex<Disk>>,
+    tally: Arc<Mutex<DiskStats>>,
+    kind: Arc<Mutex<DiskKind>>,
     slow: bool,
 }
 
@@ -168,29 +170,29 @@ impl Simulator for Disks {
 }
 
 /// The counts of all disks so far.
-pub(crate) fn tally() -> Tally {
+pub(crate) fn tally() -> DiskStats {
     *lock(&plugin::simulator::<Disks>().tally)
 }
 
 /// Sets the kind of all disks from now on.
-pub(crate) fn become_of(disk: Disk) {
+pub(crate) fn become_of(disk: DiskKind) {
     *lock(&plugin::simulator::<Disks>().kind) = disk;
 }
 
 /// The log and superblock of one server.
 pub(crate) struct SimLog {
     image: Shared,
-    writer: Writer,
-    superblock: Option<Durable>,
+    writer: LogWriter,
+    superblock: Option<DurableSuperblock>,
     rng: GlobalRng,
-    tally: Arc<Mutex<Tally>>,
-    kind: Disk,
+    tally: Arc<Mutex<DiskStats>>,
+    kind: DiskKind,
     slow: bool,
 }
 
 impl SimLog {
     /// Opens the server's disk on this machine, as at a start. The first time it is formatted.
-    pub(crate) fn open(cluster: ClusterId, node: NodeId) -> (Self, Recovered) {
+    pub(crate) fn open(cluster: ClusterId, node: NodeId) -> (Self, RecoveredState) {
         let disks = plugin::simulator::<Disks>();
         let image = Arc::clone(lock(&disks.images).entry(node).or_default());
         lock(&image).machine = Some(plugin::node());
@@ -201,7 +203,7 @@ impl SimLog {
         };
         let durable = open_superblock(&mut lock(&image), identity);
         let (recovered, writer, verdict) = recover(&mut lock(&image), &durable);
-        if verdict != Verdict::Clean {
+        if verdict != TailVerdict::Clean {
             lock(&disks.tally).torn += 1;
         }
         let log = Self {
@@ -235,7 +237,7 @@ fn at(offset: u64) -> usize {
 
 /// Each copy is synced before the next one is written. That takes no time here, so no power cut
 /// comes in between.
-fn write_superblock(image: &mut Image, pending: Pending) -> Durable {
+fn write_superblock(image: &mut Image, pending: PendingSuperblock) -> DurableSuperblock {
     for write in pending.writes() {
         image.superblock.store(at(write.offset), &write.bytes);
         image.superblock.sync();
@@ -243,7 +245,7 @@ fn write_superblock(image: &mut Image, pending: Pending) -> Durable {
     pending.done()
 }
 
-fn open_superblock(image: &mut Image, identity: LogIdentity) -> Durable {
+fn open_superblock(image: &mut Image, identity: LogIdentity) -> DurableSuperblock {
     if image.superblock.cache.is_empty() {
         image.superblock = File::zeros(at(superblock::FILE_BYTES));
         let first = superblock::format(identity, bytes::Bytes::new());
@@ -261,9 +263,12 @@ fn open_superblock(image: &mut Image, identity: LogIdentity) -> Durable {
     write_superblock(image, opened)
 }
 
-fn recover(image: &mut Image, durable: &Durable) -> (Recovered, Writer, Verdict) {
+fn recover(
+    image: &mut Image,
+    durable: &DurableSuperblock,
+) -> (RecoveredState, LogWriter, TailVerdict) {
     // These servers make no snapshots.
-    let floor = Floor::of(durable.superblock(), Slot::new(0), Slot::new(0));
+    let floor = SnapshotFloor::of(durable.superblock(), Slot::new(0), Slot::new(0));
     let floor = floor.expect("nothing was removed from the log");
     let mut recovery = Recovery::new(durable.superblock(), SIZES, floor);
     for (number, file) in &image.segments {
@@ -284,7 +289,7 @@ fn recover(image: &mut Image, durable: &Durable) -> (Recovered, Writer, Verdict)
 }
 
 impl Log for SimLog {
-    type Group = Stored;
+    type Group = UnsyncedGroup;
     type Truncation = ();
 
     fn append(&mut self, number: RecordNo, record: &Record) -> io::Result<Appended> {
@@ -295,7 +300,7 @@ impl Log for SimLog {
         }
     }
 
-    fn seal(&mut self) -> io::Result<Stored> {
+    fn seal(&mut self) -> io::Result<UnsyncedGroup> {
         let group = if self.writer.is_empty() {
             self.writer.trailing_seal()
         } else {
@@ -305,12 +310,12 @@ impl Log for SimLog {
             let mut image = lock(&self.image);
             let zeros = || File::zeros(at(SIZES.of(group.segment)));
             let file = image.segments.entry(group.segment).or_insert_with(zeros);
-            let synced = file.dirty.is_empty() || self.kind == Disk::Lies;
+            let synced = file.dirty.is_empty() || self.kind == DiskKind::Lies;
             assert!(synced, "the group before it was synced");
             file.store(at(group.offset), &group.bytes);
             group.segment
         });
-        Ok(Stored {
+        Ok(UnsyncedGroup {
             image: Arc::clone(&self.image),
             segment,
             takes: self.sync_takes(),
@@ -340,19 +345,19 @@ impl Log for SimLog {
 }
 
 /// A group that was written, but not synced.
-pub(crate) struct Stored {
+pub(crate) struct UnsyncedGroup {
     image: Shared,
     /// The segment of the group; none if nothing was written.
     segment: Option<SegmentNo>,
     takes: Duration,
-    tally: Arc<Mutex<Tally>>,
-    kind: Disk,
+    tally: Arc<Mutex<DiskStats>>,
+    kind: DiskKind,
 }
 
-impl Group for Stored {
+impl SealedGroup for UnsyncedGroup {
     fn sync(self) -> io::Result<()> {
         if let Some(segment) = self.segment
-            && self.kind == Disk::Honest
+            && self.kind == DiskKind::Honest
         {
             let mut image = lock(&self.image);
             let file = image.segments.get_mut(&segment);

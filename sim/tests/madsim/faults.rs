@@ -16,7 +16,7 @@ const PATIENCE: Duration = Duration::from_secs(2);
 
 /// How often each fault occurred.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub(crate) struct Faults {
+pub(crate) struct FaultCounts {
     /// The leader was killed.
     pub(crate) leader_kills: u64,
     /// Another server was killed.
@@ -35,7 +35,7 @@ pub(crate) struct Faults {
     pub(crate) lonely_clients: u64,
 }
 
-impl Faults {
+impl FaultCounts {
     /// Whether each fault occurred.
     pub(crate) fn all_happened(&self) -> bool {
         let kills = [self.leader_kills, self.follower_kills, self.blackouts];
@@ -72,9 +72,9 @@ pub(crate) async fn trouble(
     clients: &[NodeHandle],
     shared: &Shared,
     lasting: Duration,
-) -> Faults {
+) -> FaultCounts {
     let end = clock::now().plus(lasting);
-    let mut faults = Faults::default();
+    let mut faults = FaultCounts::default();
     while clock::now() < end {
         a_while().await;
         match thread_rng().gen_range(0..14) {
@@ -101,7 +101,7 @@ fn victim(cluster: &Cluster) -> usize {
     }
 }
 
-async fn kill(cluster: &Cluster, faults: &mut Faults) {
+async fn kill(cluster: &Cluster, faults: &mut FaultCounts) {
     let victim = victim(cluster);
     if cluster.leader() == Some(victim) {
         faults.leader_kills += 1;
@@ -116,7 +116,7 @@ async fn kill(cluster: &Cluster, faults: &mut Faults) {
 /// Kills all servers at the worst moment, when a client has just learned that its static lock was
 /// granted. If a majority of disks had not synced the grant by then, the servers can't keep their
 /// promise.
-async fn black_out(cluster: &Cluster, shared: &Shared, faults: &mut Faults) {
+async fn black_out(cluster: &Cluster, shared: &Shared, faults: &mut FaultCounts) {
     if clock::timeout(PATIENCE, shared.next_kept()).await.is_none() {
         return; // the cluster does not serve at present
     }
@@ -126,7 +126,7 @@ async fn black_out(cluster: &Cluster, shared: &Shared, faults: &mut Faults) {
     servers().for_each(|server| Handle::current().restart(cluster.machine(server)));
 }
 
-async fn part(cluster: &Cluster, faults: &mut Faults) {
+async fn part(cluster: &Cluster, faults: &mut FaultCounts) {
     faults.partings += 1;
     let one = victim(cluster);
     let other = (one + thread_rng().gen_range(1..servers().len())) % servers().len();
@@ -144,7 +144,7 @@ async fn part(cluster: &Cluster, faults: &mut Faults) {
     }
 }
 
-async fn isolate(cluster: &Cluster, faults: &mut Faults) {
+async fn isolate(cluster: &Cluster, faults: &mut FaultCounts) {
     faults.lonely += 1;
     let victim = cluster.machine(victim(cluster));
     let net = NetSim::current();
@@ -157,7 +157,7 @@ async fn isolate(cluster: &Cluster, faults: &mut Faults) {
     net.unclog_node(victim);
 }
 
-async fn pause(cluster: &Cluster, faults: &mut Faults) {
+async fn pause(cluster: &Cluster, faults: &mut FaultCounts) {
     faults.pauses += 1;
     let victim = cluster.machine(victim(cluster));
     Handle::current().pause(victim);
@@ -165,7 +165,7 @@ async fn pause(cluster: &Cluster, faults: &mut Faults) {
     Handle::current().resume(victim);
 }
 
-async fn slow_down(faults: &mut Faults) {
+async fn slow_down(faults: &mut FaultCounts) {
     faults.slow += 1;
     let net = NetSim::current();
     net.update_config(|config| config.send_latency = SLOW);
@@ -175,7 +175,7 @@ async fn slow_down(faults: &mut Faults) {
 
 /// Disconnects clients for long enough that their locks are granted to others, which must not
 /// happen too early.
-async fn leave_clients_alone(clients: &[NodeHandle], faults: &mut Faults) {
+async fn leave_clients_alone(clients: &[NodeHandle], faults: &mut FaultCounts) {
     faults.lonely_clients += 1;
     let machine = clients[thread_rng().gen_range(0..clients.len())].id();
     let net = NetSim::current();

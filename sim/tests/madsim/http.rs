@@ -25,12 +25,12 @@ type Answer = (u16, Value);
 
 /// A connection to one of the servers, which is made again when it breaks.
 #[derive(Default)]
-struct Browser {
+struct HttpClient {
     server: usize,
     connection: Option<SendRequest<Empty<Bytes>>>,
 }
 
-impl Browser {
+impl HttpClient {
     /// Asks one server. Returns nothing if no answer came in time or the connection broke.
     async fn ask(&mut self, request: Request<Empty<Bytes>>) -> Option<Answer> {
         let answer = clock::timeout(WAIT + PATIENCE, self.try_ask(request)).await;
@@ -69,7 +69,7 @@ fn request(method: Method, target: &str, header: (&str, &str)) -> Request<Empty<
 
 /// Takes, renews and releases locks until the run ends.
 pub(crate) async fn contend(id: u64, shared: Shared) {
-    let mut browser = Browser::default();
+    let mut browser = HttpClient::default();
     while !shared.stops() {
         let name = key(thread_rng().gen_range(0..crate::clients::KEYS));
         let turn = turn(id, &shared, &mut browser, &name);
@@ -80,7 +80,10 @@ pub(crate) async fn contend(id: u64, shared: Shared) {
 }
 
 /// Sends a request that is safe to repeat. If a server does not answer, asks another one.
-async fn insist(browser: &mut Browser, make: impl Fn() -> Request<Empty<Bytes>>) -> Option<Answer> {
+async fn insist(
+    browser: &mut HttpClient,
+    make: impl Fn() -> Request<Empty<Bytes>>,
+) -> Option<Answer> {
     for _ in 0..2 {
         if let Some(answer) = browser.ask(make()).await {
             let (status, document) = &answer;
@@ -92,7 +95,7 @@ async fn insist(browser: &mut Browser, make: impl Fn() -> Request<Empty<Bytes>>)
     None
 }
 
-async fn turn(id: u64, shared: &Shared, browser: &mut Browser, name: &str) {
+async fn turn(id: u64, shared: &Shared, browser: &mut HttpClient, name: &str) {
     let (ttl, wait) = (TTL.as_millis(), WAIT.as_millis());
     let target = format!("/v1/locks/{name}?holder=http{id}&ttl={ttl}ms&wait={wait}ms");
     let once = format!("\"{id}-{}\"", thread_rng().r#gen::<u64>());

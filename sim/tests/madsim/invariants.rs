@@ -2,8 +2,8 @@
 
 use crate::clients::{self, Shared};
 use crate::cluster::{Cluster, dialer, endpoints};
-use crate::disk::{self, Disk, Disks, Tally};
-use crate::faults::{Faults, trouble};
+use crate::disk::{self, DiskKind, DiskStats, Disks};
+use crate::faults::{FaultCounts, trouble};
 use crate::http;
 use madsim::net::NetSim;
 use madsim::runtime::{Handle, NodeHandle, Runtime};
@@ -31,12 +31,12 @@ struct Outcome {
     http_grants: u64,
     lost: u64,
     kept: usize,
-    disks: Tally,
-    faults: Faults,
+    disks: DiskStats,
+    faults: FaultCounts,
 }
 
 /// Runs a seed on its own thread, where all random numbers come from the seed.
-fn run(seed: u64, disk: Disk) -> Outcome {
+fn run(seed: u64, disk: DiskKind) -> Outcome {
     let ran = std::thread::spawn(move || {
         let config = NETWORK.parse().expect("it is TOML");
         let mut runtime = Runtime::with_seed_and_config(seed, config);
@@ -48,7 +48,7 @@ fn run(seed: u64, disk: Disk) -> Outcome {
     ran.unwrap_or_else(|_| panic!("again with: TENURE_SEED={seed} cargo madsim"))
 }
 
-async fn scenario(disk: Disk) -> Outcome {
+async fn scenario(disk: DiskKind) -> Outcome {
     disk::become_of(disk);
     let cluster = Cluster::start();
     let (stop, stops) = watch::channel(false);
@@ -152,9 +152,9 @@ fn seeds() -> Vec<u64> {
 
 #[test]
 fn locks_exclude_and_last_through_every_trouble() {
-    let (mut faults, mut disks, mut lost) = (Faults::default(), Tally::default(), 0);
+    let (mut faults, mut disks, mut lost) = (FaultCounts::default(), DiskStats::default(), 0);
     for seed in seeds() {
-        let outcome = run(seed, Disk::Honest);
+        let outcome = run(seed, DiskKind::Honest);
         println!("seed {seed}: {outcome:?}");
         assert!(outcome.grants > 20, "seed {seed} did something");
         assert!(outcome.http_grants > 5, "seed {seed} spoke HTTP");
@@ -175,8 +175,8 @@ fn locks_exclude_and_last_through_every_trouble() {
 fn a_seed_is_everything() {
     for seed in [3, 8] {
         assert_eq!(
-            run(seed, Disk::Honest),
-            run(seed, Disk::Honest),
+            run(seed, DiskKind::Honest),
+            run(seed, DiskKind::Honest),
             "seed {seed}"
         );
     }
@@ -186,7 +186,7 @@ fn a_seed_is_everything() {
 #[test]
 fn a_disk_that_lies_is_caught() {
     let caught = (1..=4).any(|seed| {
-        let run = std::thread::spawn(move || run(seed, Disk::Lies));
+        let run = std::thread::spawn(move || run(seed, DiskKind::Lies));
         run.join().is_err()
     });
     assert!(

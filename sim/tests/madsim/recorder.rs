@@ -8,15 +8,15 @@ use tenure_core::base::time::HostTime;
 /// A belief in a grant. It begins when the grant is received, and ends when the release is sent or
 /// when the client's own deadline is over.
 #[derive(Clone, Copy, Debug)]
-struct Belief {
+struct GrantValidity {
     shared: bool,
     until: HostTime,
 }
 
 /// The beliefs of all clients so far.
 #[derive(Debug, Default)]
-pub(crate) struct Witness {
-    held: BTreeMap<(String, u64), Belief>,
+pub(crate) struct Recorder {
+    held: BTreeMap<(String, u64), GrantValidity>,
     highest: BTreeMap<String, Fence>,
     /// Static locks that were acknowledged, and not released.
     pub(crate) kept: BTreeMap<String, Fence>,
@@ -30,7 +30,7 @@ pub(crate) struct Witness {
     pub(crate) trace: u64,
 }
 
-impl Witness {
+impl Recorder {
     /// `client` received a grant.
     pub(crate) fn granted(
         &mut self,
@@ -51,7 +51,7 @@ impl Witness {
         );
         *highest = fence.max(*highest);
         self.held
-            .insert((key.to_owned(), client), Belief { shared, until });
+            .insert((key.to_owned(), client), GrantValidity { shared, until });
         self.check(now, key);
     }
 

@@ -6,9 +6,9 @@ use clap::ValueEnum;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 use tenure_core::base::ids::{RequestId, RequestSeq, SessionId};
-use tenure_core::node::input::{Ask, Proof};
+use tenure_core::node::input::{ClientRequest, Proof};
 use tenure_core::protocol::answer::Answer;
-use tenure_core::protocol::command::{self, Life, Mode};
+use tenure_core::protocol::command::{self, Lifetime, Mode};
 use tenure_core::protocol::key::Key;
 use tenure_core::wire::client::ServerMessage;
 use tenure_tests::http::Http;
@@ -88,13 +88,18 @@ pub(crate) struct NativeClient {
 impl NativeClient {
     fn connect(address: SocketAddr, lock: String) -> Self {
         let mut connection = Native::connect(address, PATIENCE).expect("it listens");
-        let open = Ask::OpenSession {
+        let open = ClientRequest::OpenSession {
             ttl_ms: SESSION_TTL_MS,
             identifier: Bytes::new(),
             threads: false,
             grace_ms: None,
         };
-        let answered = connection.ask(RequestId::new(1), &command::Client::None, &open, PATIENCE);
+        let answered = connection.ask(
+            RequestId::new(1),
+            &command::RetryIdentity::None,
+            &open,
+            PATIENCE,
+        );
         match answered.expect("it answers").message {
             ServerMessage::Decided {
                 answer: Answer::SessionOpened { session, .. },
@@ -112,11 +117,11 @@ impl NativeClient {
 
     fn send(&mut self) {
         let ask = match self.proof.clone() {
-            Some(proof) => Ask::release(proof),
-            None => acquire(&self.lock, Mode::Exclusive, Life::Session, WAIT, ""),
+            Some(proof) => ClientRequest::release(proof),
+            None => acquire(&self.lock, Mode::Exclusive, Lifetime::Session, WAIT, ""),
         };
         self.seq += 1;
-        let client = command::Client::Session {
+        let client = command::RetryIdentity::Session {
             id: self.session,
             seq: RequestSeq::new(self.seq),
             done_through: RequestSeq::new(self.seq - 1),

@@ -5,9 +5,9 @@ use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 use tenure_core::base::ids::RequestId;
-use tenure_core::node::input::Ask;
+use tenure_core::node::input::ClientRequest;
 use tenure_core::protocol::answer::Answer;
-use tenure_core::protocol::command::Client;
+use tenure_core::protocol::command::RetryIdentity;
 use tenure_core::wire::client::ServerMessage;
 use tenure_core::wire::codes;
 use tenure_tests::native::Native;
@@ -37,11 +37,11 @@ impl Connection {
     }
 
     /// Repeats a request until the server serves it. Returns the final answer.
-    pub(super) fn call(&mut self, ask: &Ask) -> ServerMessage {
+    pub(super) fn call(&mut self, ask: &ClientRequest) -> ServerMessage {
         let until = Instant::now() + PATIENCE;
         loop {
             let id = self.next_id();
-            let answered = self.native.ask(id, &Client::None, ask, PATIENCE);
+            let answered = self.native.ask(id, &RetryIdentity::None, ask, PATIENCE);
             let message = answered.expect("it answers").message;
             if is_served(&message) {
                 return message;
@@ -54,7 +54,7 @@ impl Connection {
     /// that waits counts as served. Returns the last answer.
     pub(super) fn pipeline(
         &mut self,
-        mut requests: impl Iterator<Item = (Client, Ask)>,
+        mut requests: impl Iterator<Item = (RetryIdentity, ClientRequest)>,
     ) -> Option<ServerMessage> {
         let (mut open, mut last) = (BTreeMap::new(), None);
         let mut until = Instant::now() + PATIENCE;
@@ -76,7 +76,11 @@ impl Connection {
 
     /// Sends all requests at once, and disconnects when all have ended or the time is over. Returns
     /// how many the server has served.
-    pub(super) fn burst(mut self, asks: impl Iterator<Item = Ask>, until: Instant) -> u32 {
+    pub(super) fn burst(
+        mut self,
+        asks: impl Iterator<Item = ClientRequest>,
+        until: Instant,
+    ) -> u32 {
         let (mut open, mut served) = (self.send(asks.map(plain)).len(), 0);
         while open > 0 {
             let message = match self.native.hear(until) {
@@ -93,8 +97,8 @@ impl Connection {
 
     fn send(
         &mut self,
-        requests: impl IntoIterator<Item = (Client, Ask)>,
-    ) -> Vec<(RequestId, (Client, Ask))> {
+        requests: impl IntoIterator<Item = (RetryIdentity, ClientRequest)>,
+    ) -> Vec<(RequestId, (RetryIdentity, ClientRequest))> {
         let requests = requests.into_iter().map(|it| (self.next_id(), it));
         let requests: Vec<_> = requests.collect();
         let parts = requests
@@ -111,8 +115,8 @@ impl Connection {
 }
 
 /// A request whose answer the servers do not remember, so that it costs no memory.
-pub(super) const fn plain(ask: Ask) -> (Client, Ask) {
-    (Client::None, ask)
+pub(super) const fn plain(ask: ClientRequest) -> (RetryIdentity, ClientRequest) {
+    (RetryIdentity::None, ask)
 }
 
 const fn is_waiting(message: &ServerMessage) -> bool {

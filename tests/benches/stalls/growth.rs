@@ -9,7 +9,7 @@ use super::requests::{
 use super::{Options, Print, verdict};
 use bytes::Bytes;
 use std::time::{Duration, Instant};
-use tenure_core::node::input::{Ask, Query};
+use tenure_core::node::input::{ClientRequest, Query};
 use tenure_core::query::Paging;
 use tenure_core::wire::client::ServerMessage;
 
@@ -91,7 +91,11 @@ pub(super) fn run(options: &Options, print: Print<'_>) {
         ("page of locks by prefix", by_prefix, rows),
         ("page of items", list_items(TAINTED, paging()), rows),
         ("page of an empty queue", list_items("empty", paging()), 0),
-        ("page of queues", Ask::Read(Query::Queues(paging())), rows),
+        (
+            "page of queues",
+            ClientRequest::Read(Query::Queues(paging())),
+            rows,
+        ),
     ] {
         let page = |connection: &mut Connection| assert_eq!(rows_of(connection.call(&ask)), rows);
         print(compare(name, &mut subjects, options, &page));
@@ -130,10 +134,10 @@ fn compare(
 }
 
 /// A claim that is granted, and its release.
-fn cycle(claim: &Ask) -> impl Fn(&mut Connection) {
+fn cycle(claim: &ClientRequest) -> impl Fn(&mut Connection) {
     move |connection| {
         let proof = proof_of(connection.call(claim)).expect("the claim is granted");
-        connection.call(&Ask::release(proof));
+        connection.call(&ClientRequest::release(proof));
     }
 }
 

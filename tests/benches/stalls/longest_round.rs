@@ -13,9 +13,9 @@ use bytes::Bytes;
 use std::thread;
 use std::time::{Duration, Instant};
 use tenure_core::base::limits::{CLAIM_KEYS_MAX, ITEM_BYTES_MAX, PAGE_MAX, SELECTOR_TERMS_MAX};
-use tenure_core::node::input::{Ask, Query};
+use tenure_core::node::input::{ClientRequest, Query};
 use tenure_core::protocol::command::Mode;
-use tenure_core::protocol::lock_set::Parts;
+use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::query::{EventQuery, LimitQuery, Paging, Scope};
 use tenure_tests::http::Response;
 
@@ -32,7 +32,7 @@ const TARGETS: [(&str, &str); 5] = [
 ];
 
 /// A kind of command, and the command with a number.
-type Kind = (&'static str, fn(u32) -> Ask);
+type Kind = (&'static str, fn(u32) -> ClientRequest);
 
 const COMMANDS: [Kind; 8] = [
     ("take past a full limit", |_| {
@@ -52,7 +52,7 @@ const COMMANDS: [Kind; 8] = [
     }),
     ("claim of 64 locks", |n| {
         let keys = (0..CLAIM_KEYS_MAX).map(|part| key(&format!("part/{n}/{part}")));
-        let parts = Parts::alike(keys, Mode::Exclusive).expect("they differ");
+        let parts = LockSet::alike(keys, Mode::Exclusive).expect("they differ");
         claim_parts(parts, SHORT_LEASE, Duration::ZERO)
     }),
     ("push of 16 KiB", |_| {
@@ -60,7 +60,7 @@ const COMMANDS: [Kind; 8] = [
     }),
 ];
 
-fn queries(state: &State) -> Vec<(&'static str, Ask)> {
+fn queries(state: &State) -> Vec<(&'static str, ClientRequest)> {
     let terms = (0..SELECTOR_TERMS_MAX).map(|n| format!("region = \"us-{n}\""));
     let selector = selector(&terms.collect::<Vec<_>>().join(" or "));
     let events = EventQuery {
@@ -76,12 +76,12 @@ fn queries(state: &State) -> Vec<(&'static str, Ask)> {
         ..Paging::default()
     };
     let limits = |name: Option<&str>| {
-        Ask::Read(Query::Limits(LimitQuery {
+        ClientRequest::Read(Query::Limits(LimitQuery {
             name: name.map(String::from),
             ..LimitQuery::default()
         }))
     };
-    let explain = Ask::Explain {
+    let explain = ClientRequest::Explain {
         ask: Box::new(take(TAINTED, None, Duration::ZERO)),
         is_stale: false,
     };
@@ -93,16 +93,25 @@ fn queries(state: &State) -> Vec<(&'static str, Ask)> {
         ("sorted locks", sort_locks(PAGE_MAX)),
         ("locks by waiters", by_waiters),
         ("locks by 64 terms", by_selector),
-        ("events by 64 terms", Ask::Read(Query::Events(events))),
-        ("the long queue", Ask::Read(Query::Inspect { key: lock(0) })),
-        ("its last position", Ask::Read(Query::Position { ticket })),
+        (
+            "events by 64 terms",
+            ClientRequest::Read(Query::Events(events)),
+        ),
+        (
+            "the long queue",
+            ClientRequest::Read(Query::Inspect { key: lock(0) }),
+        ),
+        (
+            "its last position",
+            ClientRequest::Read(Query::Position { ticket }),
+        ),
         ("page of limits", limits(None)),
         ("limit by name", limits(Some("tenant"))),
         ("page of items", list_items(LIMITED, Paging::default())),
         ("sorted items", list_items(LIMITED, sorted("-n"))),
         (
             "page of queues",
-            Ask::Read(Query::Queues(Paging::default())),
+            ClientRequest::Read(Query::Queues(Paging::default())),
         ),
         ("explained take", explain),
     ]
@@ -219,9 +228,9 @@ impl<'a> Table<'a> {
         state
     }
 
-    fn native(&mut self, name: &'static str, state: &State, ask: impl Fn(u32) -> Ask) {
+    fn native(&mut self, name: &'static str, state: &State, ask: impl Fn(u32) -> ClientRequest) {
         let (cluster, numbers) = (self.cluster, 1..=self.options.at_once);
-        let asks: Vec<Ask> = numbers.map(&ask).collect();
+        let asks: Vec<ClientRequest> = numbers.map(&ask).collect();
         let one = || drop(cluster.leader().connect().call(&ask(0)));
         let connection = cluster.leader().connect();
         let many = |until| connection.burst(asks.into_iter(), until);

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use std::time::{Duration, Instant};
 use std::{iter, thread};
 use tenure_core::base::limits::PAGE_MAX;
-use tenure_core::node::input::Ask;
+use tenure_core::node::input::ClientRequest;
 
 const RATIO_MAX: f64 = 3.0;
 const QUIET_ZONE: &str = "quiet";
@@ -102,7 +102,7 @@ fn backlog(cluster: &Cluster, _: &State, options: &Options) -> Vec<Duration> {
         while Instant::now() < until {
             if let Some(proof) = proof_of(connection.call(&take(LIMITED, None, WORKER_WAIT))) {
                 let again = push(proof.key.clone(), Bytes::new());
-                connection.call(&Ask::Complete { proof });
+                connection.call(&ClientRequest::Complete { proof });
                 connection.call(&again);
             }
         }
@@ -120,7 +120,7 @@ fn beside(cluster: &Cluster, neighbour: impl FnOnce()) -> Vec<Duration> {
     let end = &LoadEnd::default();
     let quiet_client = move || {
         let mut times = Vec::new();
-        let mut timed = |ask: &Ask| {
+        let mut timed = |ask: &ClientRequest| {
             let began = Instant::now();
             let answer = connection.call(ask);
             let took = began.elapsed();
@@ -133,7 +133,7 @@ fn beside(cluster: &Cluster, neighbour: impl FnOnce()) -> Vec<Duration> {
         for n in 0_u64.. {
             let claim = claim(key(&format!("free/{n}")), lease(QUIET_TTL), Duration::ZERO);
             if let Some(proof) = proof_of(timed(&claim)) {
-                timed(&Ask::release(proof));
+                timed(&ClientRequest::release(proof));
             }
             if end.has_come() {
                 break;

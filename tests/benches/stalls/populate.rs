@@ -11,9 +11,9 @@ use std::thread;
 use std::time::{Duration, Instant};
 use tenure_core::base::ids::{RequestSeq, TicketId};
 use tenure_core::base::limits::{SESSION_WINDOW, TTL_MS_MIN};
-use tenure_core::node::input::Ask;
+use tenure_core::node::input::ClientRequest;
 use tenure_core::protocol::answer::Answer;
-use tenure_core::protocol::command::{Client, Life, Write};
+use tenure_core::protocol::command::{Lifetime, RetryIdentity, Write};
 use tenure_core::protocol::key::Key;
 use tenure_core::protocol::tags::Tags;
 use tenure_core::wire::client::{REQUESTS_MAX, ServerMessage};
@@ -113,12 +113,12 @@ pub(super) fn channel(queue: &str, tenant: &str, n: u32) -> Key {
 }
 
 /// Sets the permits of each tenant. With one, no channel of [`LIMITED`] has room.
-pub(super) fn set_tenant_limit(max: u32) -> Ask {
+pub(super) fn set_tenant_limit(max: u32) -> ClientRequest {
     set_limit("tenant", "tenant", max)
 }
 
 /// Sends the requests with the numbers below `count` to the leader.
-pub(super) fn fill(cluster: &Cluster, count: u32, ask: impl Fn(u32) -> Ask + Sync) {
+pub(super) fn fill(cluster: &Cluster, count: u32, ask: impl Fn(u32) -> ClientRequest + Sync) {
     let (leader, ask) = (cluster.leader(), &ask);
     thread::scope(|scope| {
         for first in 0..CONNECTIONS {
@@ -147,7 +147,7 @@ pub(super) fn fill_queues(cluster: &Cluster, channels: u32) {
             taints: Some(taints.clone()),
             ..Write::on(without_tenant(TAINTED, n))
         });
-        Ask::Write { write, proof: None }
+        ClientRequest::Write { write, proof: None }
     });
     fill(cluster, channels, |n| {
         push(channel(LIMITED, BLOCKED_TENANT, n), Bytes::new())
@@ -197,7 +197,7 @@ pub(super) fn idle_workers(cluster: &Cluster) -> Connection {
 /// Opens a session with this many locks. Returns a function that closes it.
 pub(super) fn open_large_session(cluster: &Cluster, locks: u32) -> impl FnOnce() + use<> {
     let mut connection = cluster.leader().connect();
-    let opened = connection.call(&Ask::OpenSession {
+    let opened = connection.call(&ClientRequest::OpenSession {
         ttl_ms: FOR_LONG.as_millis() as u64,
         identifier: Bytes::new(),
         threads: true,
@@ -213,14 +213,14 @@ pub(super) fn open_large_session(cluster: &Cluster, locks: u32) -> impl FnOnce()
     for done in (0..u64::from(locks)).step_by(SESSION_WINDOW as usize) {
         let numbers = done + 1..=(done + SESSION_WINDOW).min(locks.into());
         connection.pipeline(numbers.map(|n| {
-            let client = Client::Session {
+            let client = RetryIdentity::Session {
                 id: session,
                 seq: RequestSeq::new(n),
                 done_through: RequestSeq::new(done),
             };
             let key = key(&format!("session/{n}"));
-            (client, claim(key, Life::Session, Duration::ZERO))
+            (client, claim(key, Lifetime::Session, Duration::ZERO))
         }));
     }
-    move || drop(connection.call(&Ask::CloseSession { session }))
+    move || drop(connection.call(&ClientRequest::CloseSession { session }))
 }

@@ -3,22 +3,22 @@
 use bytes::Bytes;
 use std::time::Duration;
 use tenure_core::base::limits::TTL_MS_MIN;
-use tenure_core::node::input::{Ask, Proof, Query};
+use tenure_core::node::input::{ClientRequest, Proof, Query};
 use tenure_core::protocol::answer::Answer;
-use tenure_core::protocol::command::{Acquire, Life, Mode};
+use tenure_core::protocol::command::{Acquire, Lifetime, Mode};
 use tenure_core::protocol::key::Key;
-use tenure_core::protocol::lock_set::Parts;
+use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::query::{ChannelOrder, Group, ItemQuery, Listing, Order, Paging, Selector};
 use tenure_core::wire::client::ServerMessage;
 
 /// Longer than any measurement.
 pub(super) const FOR_LONG: Duration = Duration::from_secs(12 * 3600);
-pub(super) const LONG_LEASE: Life = lease(FOR_LONG);
-pub(super) const SHORT_LEASE: Life = Life::Lease { ttl_ms: TTL_MS_MIN };
+pub(super) const LONG_LEASE: Lifetime = lease(FOR_LONG);
+pub(super) const SHORT_LEASE: Lifetime = Lifetime::Lease { ttl_ms: TTL_MS_MIN };
 
-pub(super) const fn lease(ttl: Duration) -> Life {
+pub(super) const fn lease(ttl: Duration) -> Lifetime {
     let ttl_ms = ttl.as_millis() as u64;
-    Life::Lease { ttl_ms }
+    Lifetime::Lease { ttl_ms }
 }
 
 /// The key of a path, or of pairs in braces.
@@ -34,32 +34,32 @@ pub(super) fn order(text: &str) -> Order {
     Order::parse(text).expect("it is an order")
 }
 
-pub(super) fn claim_parts(parts: Parts, life: Life, wait: Duration) -> Ask {
-    Ask::Acquire(Acquire {
+pub(super) fn claim_parts(parts: LockSet, life: Lifetime, wait: Duration) -> ClientRequest {
+    ClientRequest::Acquire(Acquire {
         wait_ms: wait.as_millis() as u64,
         holder: Bytes::from_static(b"web@host-123"),
         ..Acquire::of(parts, life)
     })
 }
 
-pub(super) fn claim(key: Key, life: Life, wait: Duration) -> Ask {
-    claim_parts(Parts::one(key, Mode::Exclusive), life, wait)
+pub(super) fn claim(key: Key, life: Lifetime, wait: Duration) -> ClientRequest {
+    claim_parts(LockSet::one(key, Mode::Exclusive), life, wait)
 }
 
 /// A claim for a permit of each limit that applies to these pairs.
-pub(super) fn claim_permit(pairs: &str, life: Life) -> Ask {
+pub(super) fn claim_permit(pairs: &str, life: Lifetime) -> ClientRequest {
     let key = key(&format!("{{_limits=1u32, {pairs}}}"));
-    claim_parts(Parts::one(key, Mode::Shared), life, Duration::ZERO)
+    claim_parts(LockSet::one(key, Mode::Shared), life, Duration::ZERO)
 }
 
-pub(super) fn take(queue: &str, selector: Option<&Selector>, wait: Duration) -> Ask {
-    let parts = Parts::next_item(queue, selector, ChannelOrder::Oldest);
+pub(super) fn take(queue: &str, selector: Option<&Selector>, wait: Duration) -> ClientRequest {
+    let parts = LockSet::next_item(queue, selector, ChannelOrder::Oldest);
     claim_parts(parts.expect("it is a name"), LONG_LEASE, wait)
 }
 
 /// Gives a channel one item, also if the request is repeated.
-pub(super) const fn push(channel: Key, data: Bytes) -> Ask {
-    Ask::Push {
+pub(super) const fn push(channel: Key, data: Bytes) -> ClientRequest {
+    ClientRequest::Push {
         channel,
         data,
         replace: true,
@@ -70,30 +70,30 @@ pub(super) const fn push(channel: Key, data: Bytes) -> Ask {
     }
 }
 
-pub(super) fn set_limit(name: &str, group: &str, max: u32) -> Ask {
-    Ask::SetLimit {
+pub(super) fn set_limit(name: &str, group: &str, max: u32) -> ClientRequest {
+    ClientRequest::SetLimit {
         name: name.into(),
         group: Group::from_text(group).expect("it is a group"),
         max: Some(max),
     }
 }
 
-pub(super) fn list_locks(limit: usize, change: impl FnOnce(&mut Listing)) -> Ask {
+pub(super) fn list_locks(limit: usize, change: impl FnOnce(&mut Listing)) -> ClientRequest {
     let mut listing = Listing {
         limit,
         ..Listing::default()
     };
     change(&mut listing);
-    Ask::Read(Query::List(listing))
+    ClientRequest::Read(Query::List(listing))
 }
 
 /// A page in an order that no index has.
-pub(super) fn sort_locks(limit: usize) -> Ask {
+pub(super) fn sort_locks(limit: usize) -> ClientRequest {
     list_locks(limit, |it| it.order = order("region,-shard"))
 }
 
-pub(super) fn list_items(queue: &str, paging: Paging) -> Ask {
-    Ask::Read(Query::Items(ItemQuery {
+pub(super) fn list_items(queue: &str, paging: Paging) -> ClientRequest {
+    ClientRequest::Read(Query::Items(ItemQuery {
         queue: Key::channel(queue, None).expect("it is a name"),
         state: None,
         paging,

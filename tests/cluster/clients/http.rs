@@ -1,9 +1,9 @@
 //! An HTTP client that sends an `Idempotency-Key` with each request.
 
 use super::pauses::OFFER;
-use super::{Claim, Ended, Grant, PATIENCE, Released, Servers, TRY, ids};
-use crate::http_oracle::{Fate, Told, is_final, slot};
-use crate::oracle::Entered;
+use super::{AcquireOutcome, Claim, Grant, PATIENCE, Released, Servers, TRY, ids};
+use crate::http_oracle::{HttpOracle, KnownOutcome, is_final, slot};
+use crate::oracle::Arrival;
 use std::fmt::Write as _;
 use std::io;
 use std::net::SocketAddr;
@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tenure_core::base::rng::Rng;
 use tenure_core::node::input::Token;
-use tenure_core::protocol::command::{Life, Mode};
+use tenure_core::protocol::command::{Lifetime, Mode};
 use tenure_core::wire::codes;
 use tenure_tests::http::{Http, Response};
 
@@ -20,18 +20,17 @@ const LONG_TRY: Duration = Duration::from_secs(13);
 
 /// An HTTP client.
 #[derive(Debug)]
-pub(crate) struct HttpSeat {
+pub(crate) struct HttpClient {
     servers: Servers,
     at: usize,
     conn: Option<Http>,
     ids: Rng,
     name: String,
-    told: Arc<Told>,
+    told: Arc<HttpOracle>,
 }
 
-/// A request that can be repeated.
 #[derive(Clone, Debug)]
-pub(crate) struct Wanted {
+pub(crate) struct RepeatableRequest {
     method: &'static str,
     target: String,
     /// The `Idempotency-Key`, or an empty text.
@@ -40,7 +39,7 @@ pub(crate) struct Wanted {
     token: String,
 }
 
-impl Wanted {
+impl RepeatableRequest {
     /// The same claim without waiting: the answer comes at once and contains the ticket.
     fn without_waiting(&self) -> Self {
         Self {
@@ -50,8 +49,8 @@ impl Wanted {
     }
 }
 
-impl HttpSeat {
-    pub(crate) fn new(servers: &Servers, seed: u64, name: String, told: Arc<Told>) -> Self {
+impl HttpClient {
+    pub(crate) fn new(servers: &Servers, seed: u64, name: String, told: Arc<HttpOracle>) -> Self {
         let mut ids = ids(seed, &name);
         Self {
             servers: servers.clone(),
@@ -72,7 +71,7 @@ impl HttpSeat {
         format!("{:016x}{:016x}", self.ids.next(), self.ids.next())
     }
 
-    fn once(&mut self, wanted: &Wanted) -> io::Result<Response> {
+    fn once(&mut self, wanted: &RepeatableRequest) -> io::Result<Response> {
         let answer = self.ask(wanted);
         if wanted.method == "POST" {
             self.told.tried(&wanted.key, answer.as_ref().ok());
@@ -84,7 +83,7 @@ impl HttpSeat {
         answer
     }
 
-    fn ask(&mut self, wanted: &Wanted) -> io::Result<Response> {
+    fn ask(&mut self, wanted: &RepeatableRequest) -> io::Result<Response> {
         // Some requests wait until the server gives up, and so do clients that know no other
         // server.
         let is_patient = self.servers.http.len() == 1 || self.ids.below(8) == 0;
@@ -114,7 +113,7 @@ impl HttpSeat {
 
     /// Repeats a request until it is answered. Also returns whether the first try was answered.
     /// Gives up some claims that certainly had no effect so far.
-    fn persist(&mut self, wanted: &Wanted) -> Result<(Response, bool), String> {
+    fn persist(&mut self, wanted: &RepeatableRequest) -> Result<(Response, bool), String> {
         let until = Instant::now() + PATIENCE;
         let mut is_first = true;
         loop {
@@ -134,14 +133,15 @@ impl HttpSeat {
         }
     }
 
-    fn gives_up(&mut self, wanted: &Wanted) -> bool {
-        let is_undone = wanted.method == "POST" && self.told.fate(&wanted.key) == Fate::NotDone;
+    fn gives_up(&mut self, wanted: &RepeatableRequest) -> bool {
+        let is_undone =
+            wanted.method == "POST" && self.told.fate(&wanted.key) == KnownOutcome::NotDone;
         is_undone && (self.servers.http.len() == 1 || self.ids.below(2) == 0)
     }
 
-    fn claiming(&mut self, claim: &Claim) -> Wanted {
+    fn claiming(&mut self, claim: &Claim) -> RepeatableRequest {
         let key = self.key();
-        Wanted {
+        RepeatableRequest {
             method: "POST",
             // The holder's name identifies the request in the log.
             target: target(claim, &key),
@@ -151,7 +151,7 @@ impl HttpSeat {
     }
 
     /// Queues a claim that stays until its timeout. Returns its ticket.
-    pub(crate) fn queue(&mut self, claim: &Claim) -> Result<(u64, Wanted), String> {
+    pub(crate) fn queue(&mut self, claim: &Claim) -> Result<(u64, RepeatableRequest), String> {
         let wanted = self.claiming(claim);
         let (response, _) = self.persist(&wanted.without_waiting())?;
         let ticket = ticket_of(&response).filter(|_| response.status == 202);
@@ -160,17 +160,25 @@ impl HttpSeat {
     }
 
     /// Repeats a request until it is answered.
-    pub(crate) fn come_back(&mut self, claim: &Claim, wanted: &Wanted) -> Ended {
+    pub(crate) fn come_back(
+        &mut self,
+        claim: &Claim,
+        wanted: &RepeatableRequest,
+    ) -> AcquireOutcome {
         let sent = Instant::now();
         match self.persist(wanted) {
             Ok((response, _)) => http_ended(&claim.key, &response, None, false, sent),
-            Err(why) => Ended::NoAnswer(why),
+            Err(why) => AcquireOutcome::NoAnswer(why),
         }
     }
 
     /// Takes a lock. Also returns the request, so that it can be repeated. With `ticket_first` the
     /// client first gets a ticket, and then asks for the lock.
-    pub(crate) fn acquire(&mut self, claim: &Claim, ticket_first: bool) -> (Ended, Wanted) {
+    pub(crate) fn acquire(
+        &mut self,
+        claim: &Claim,
+        ticket_first: bool,
+    ) -> (AcquireOutcome, RepeatableRequest) {
         let wanted = self.claiming(claim);
         let sent = Instant::now();
         let mut ticket = None;
@@ -187,7 +195,7 @@ impl HttpSeat {
                     let ended = http_ended(&claim.key, &response, None, false, sent);
                     return (ended, wanted);
                 }
-                Err(why) => return (Ended::NoAnswer(why), wanted),
+                Err(why) => return (AcquireOutcome::NoAnswer(why), wanted),
             }
         }
         let ended = match self.persist(&wanted) {
@@ -202,21 +210,30 @@ impl HttpSeat {
                 let known = is_first && first && claim.wait.is_zero();
                 http_ended(&claim.key, &response, ticket, known, sent)
             }
-            Err(why) => Ended::NoAnswer(why),
+            Err(why) => AcquireOutcome::NoAnswer(why),
         };
         (ended, wanted)
     }
 
     /// Repeats the request at another server. `None` if that does not answer now.
-    pub(crate) fn again(&mut self, claim: &Claim, wanted: &Wanted) -> Option<Ended> {
+    pub(crate) fn again(
+        &mut self,
+        claim: &Claim,
+        wanted: &RepeatableRequest,
+    ) -> Option<AcquireOutcome> {
         self.turn();
         let sent = Instant::now();
         let response = self.once(wanted).ok()?;
         is_final(&response).then(|| http_ended(&claim.key, &response, None, false, sent))
     }
 
-    fn about(&mut self, method: &'static str, grant: &Grant, parameters: &str) -> Wanted {
-        Wanted {
+    fn about(
+        &mut self,
+        method: &'static str,
+        grant: &Grant,
+        parameters: &str,
+    ) -> RepeatableRequest {
+        RepeatableRequest {
             method,
             target: format!("/v1/locks/{}{parameters}", grant.key),
             key: self.key(),
@@ -240,13 +257,13 @@ impl HttpSeat {
     }
 
     /// Releases a lock with a single try. Returns what is known about its outcome.
-    pub(crate) fn release_once(&mut self, grant: &Grant) -> Fate {
+    pub(crate) fn release_once(&mut self, grant: &Grant) -> KnownOutcome {
         let wanted = self.about("DELETE", grant, "");
         let answer = self.once(&wanted).ok();
         if !answer.as_ref().is_some_and(is_final) {
             self.turn();
         }
-        Fate::default().after(answer.as_ref())
+        KnownOutcome::default().after(answer.as_ref())
     }
 
     /// Renews a lease. Returns when the request was sent, if it succeeded.
@@ -259,20 +276,24 @@ impl HttpSeat {
 
     /// Tries once to renew a lease for a longer time than any grant has. Checks whether it
     /// succeeded.
-    pub(crate) fn renew_once(&mut self, grant: &Grant, ttl: Duration) -> Result<Fate, String> {
+    pub(crate) fn renew_once(
+        &mut self,
+        grant: &Grant,
+        ttl: Duration,
+    ) -> Result<KnownOutcome, String> {
         let wanted = self.about("PATCH", grant, &format!("?ttl={}ms", ttl.as_millis() * 10));
         let answer = self.once(&wanted).ok();
         if !answer.as_ref().is_some_and(is_final) {
             self.turn();
         }
-        let fate = Fate::default().after(answer.as_ref());
+        let fate = KnownOutcome::default().after(answer.as_ref());
         let lock = self.look(&grant.key)?.json();
         let holders = lock["holders"].as_array().into_iter().flatten();
         let mut own = holders.filter(|held| held["fence"] == grant.fence);
         let remaining = own.next().and_then(|held| held["remaining_ms"].as_u64());
         let is_done = remaining.is_some_and(|left| u128::from(left) > ttl.as_millis());
         match (fate, is_done) {
-            (Fate::NotDone, true) | (Fate::Done, false) => {
+            (KnownOutcome::NotDone, true) | (KnownOutcome::Done, false) => {
                 let name = &self.name;
                 Err(format!(
                     "{name}: a renewal was told {fate:?}: {answer:?}, {lock}"
@@ -285,7 +306,7 @@ impl HttpSeat {
     /// Reads the state of a lock, and records it.
     pub(crate) fn look(&mut self, key: &str) -> Result<Response, String> {
         let newest = self.told.newest();
-        let wanted = Wanted {
+        let wanted = RepeatableRequest {
             method: "GET",
             target: format!("/v1/locks/{key}"),
             key: String::new(),
@@ -299,9 +320,9 @@ impl HttpSeat {
 
 fn target(claim: &Claim, holder: &str) -> String {
     let ttl = match claim.life {
-        Life::Lease { ttl_ms } => format!("{ttl_ms}ms"),
-        Life::Static | Life::Fixed { .. } => "none".to_owned(),
-        Life::Session => unreachable!("HTTP clients have no sessions yet"),
+        Lifetime::Lease { ttl_ms } => format!("{ttl_ms}ms"),
+        Lifetime::Static | Lifetime::Fixed { .. } => "none".to_owned(),
+        Lifetime::Session => unreachable!("HTTP clients have no sessions yet"),
     };
     let mode = match claim.mode {
         Mode::Exclusive => "exclusive",
@@ -323,31 +344,31 @@ fn http_ended(
     ticket: Option<(u64, u64)>,
     is_known: bool,
     sent: Instant,
-) -> Ended {
+) -> AcquireOutcome {
     let body = response.json();
     if response.status == 202 {
-        return Ended::Refused(codes::WAIT_TIMEOUT.number);
+        return AcquireOutcome::Refused(codes::WAIT_TIMEOUT.number);
     }
     if response.status != 200 {
         let code = codes::ALL.iter().find(|code| body["code"] == code.name);
         return code.map_or_else(
-            || Ended::NoAnswer(format!("{response:?}")),
-            |code| Ended::Refused(code.number),
+            || AcquireOutcome::NoAnswer(format!("{response:?}")),
+            |code| AcquireOutcome::Refused(code.number),
         );
     }
     let token = body["token"].as_str().and_then(parse_token);
     let (Some(token), Some(fence)) = (token, body["fence"].as_u64()) else {
-        return Ended::NoAnswer(format!("a grant without token or fence: {response:?}"));
+        return AcquireOutcome::NoAnswer(format!("a grant without token or fence: {response:?}"));
     };
-    let queued = ticket.map(|(slot, ticket)| Entered::Queued { slot, ticket });
+    let queued = ticket.map(|(slot, ticket)| Arrival::Queued { slot, ticket });
     let granted = slot(response).filter(|_| is_known);
-    Ended::Granted(Grant {
+    AcquireOutcome::Granted(Grant {
         key: key.to_owned(),
         fence,
         token,
         session: None,
         sent,
-        entered: queued.or(granted.map(|slot| Entered::Granted { slot })),
+        entered: queued.or(granted.map(|slot| Arrival::Granted { slot })),
         is_replayed: body["replayed"] == true,
     })
 }

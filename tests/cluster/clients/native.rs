@@ -1,25 +1,26 @@
 //! A native client with a session or with request identifiers.
 
 use super::{
-    Claim, Ended, Grant, PATIENCE, Released, SESSION_TTL, Servers, TRY, ids, is_passing, trusted,
+    AcquireOutcome, Claim, Grant, PATIENCE, Released, SESSION_TTL, Servers, TRY, ids, is_passing,
+    trusted,
 };
-use crate::oracle::Entered;
+use crate::oracle::Arrival;
 use std::io;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 use tenure_core::base::ids::{Fence, RequestId, RequestSeq, SessionId, Slot};
 use tenure_core::base::rng::Rng;
-use tenure_core::node::input::{Ask, Proof, Query, Token};
+use tenure_core::node::input::{ClientRequest, Proof, Query, Token};
 use tenure_core::protocol::answer::Answer;
-use tenure_core::protocol::command::Client;
+use tenure_core::protocol::command::RetryIdentity;
 use tenure_core::protocol::key::Key;
 use tenure_core::query::LockView;
 use tenure_core::wire::client::{Rejection, ServerMessage};
-use tenure_tests::native::{Answered, Native, acquire};
+use tenure_tests::native::{Answers, Native, acquire};
 
 /// How the client identifies its requests.
 #[derive(Clone, Copy, Debug)]
-enum Known {
+enum Identification {
     ByKeys,
     BySession {
         id: SessionId,
@@ -32,16 +33,16 @@ enum Known {
 
 /// A native client.
 #[derive(Debug)]
-pub(crate) struct NativeSeat {
+pub(crate) struct NativeClient {
     servers: Servers,
     at: usize,
     conn: Option<Native>,
     ids: Rng,
-    known: Known,
+    known: Identification,
     name: String,
 }
 
-impl NativeSeat {
+impl NativeClient {
     pub(crate) fn new(servers: &Servers, seed: u64, name: String) -> Self {
         let mut ids = ids(seed, &name);
         Self {
@@ -49,7 +50,7 @@ impl NativeSeat {
             at: usize::try_from(ids.below(64)).expect("it is small"),
             conn: None,
             ids,
-            known: Known::ByKeys,
+            known: Identification::ByKeys,
             name,
         }
     }
@@ -64,16 +65,16 @@ impl NativeSeat {
 
     pub(crate) const fn session(&self) -> Option<(SessionId, Token)> {
         match self.known {
-            Known::ByKeys => None,
-            Known::BySession { id, secret, .. } => Some((id, secret)),
+            Identification::ByKeys => None,
+            Identification::BySession { id, secret, .. } => Some((id, secret)),
         }
     }
 
     /// Until when the client may rely on the locks of its session.
     pub(crate) fn session_until(&self) -> Option<Instant> {
         match self.known {
-            Known::ByKeys => None,
-            Known::BySession { alive, .. } => Some(alive + trusted(SESSION_TTL)),
+            Identification::ByKeys => None,
+            Identification::BySession { alive, .. } => Some(alive + trusted(SESSION_TTL)),
         }
     }
 
@@ -81,12 +82,12 @@ impl NativeSeat {
         if self.conn.is_none() {
             let left = until.saturating_duration_since(Instant::now());
             let mut conn = Native::connect(self.server(), TRY.min(left))?;
-            if let Known::BySession { id, secret, .. } = self.known {
-                let resume = Ask::Resume {
+            if let Identification::BySession { id, secret, .. } = self.known {
+                let resume = ClientRequest::Resume {
                     session: id,
                     secret,
                 };
-                let message = conn.ask(RequestId::new(1), &Client::None, &resume, TRY)?;
+                let message = conn.ask(RequestId::new(1), &RetryIdentity::None, &resume, TRY)?;
                 if !matches!(message.message, ServerMessage::Resumed { .. }) {
                     return Err(io::Error::other(format!("not resumed: {message:?}")));
                 }
@@ -100,9 +101,9 @@ impl NativeSeat {
     fn persist(
         &mut self,
         id: RequestId,
-        client: &Client,
-        ask: &Ask,
-    ) -> Result<(Answered, bool), String> {
+        client: &RetryIdentity,
+        ask: &ClientRequest,
+    ) -> Result<(Answers, bool), String> {
         let until = Instant::now() + PATIENCE;
         let mut is_first = true;
         loop {
@@ -132,15 +133,15 @@ impl NativeSeat {
     }
 
     /// The identifiers of the next request.
-    fn next(&mut self) -> (RequestId, Client) {
+    fn next(&mut self) -> (RequestId, RetryIdentity) {
         let id = self.id();
         match &mut self.known {
-            Known::ByKeys => (id, Client::Key(id)),
-            Known::BySession {
+            Identification::ByKeys => (id, RetryIdentity::Key(id)),
+            Identification::BySession {
                 id: session, seq, ..
             } => {
                 *seq += 1;
-                let client = Client::Session {
+                let client = RetryIdentity::Session {
                     id: *session,
                     seq: RequestSeq::new(*seq),
                     done_through: RequestSeq::new(*seq - 1),
@@ -154,7 +155,7 @@ impl NativeSeat {
     pub(crate) fn open_session(&mut self, identifier: &str) -> Result<(), String> {
         let (id, client) = self.next();
         let sent = Instant::now();
-        let ask = Ask::OpenSession {
+        let ask = ClientRequest::OpenSession {
             ttl_ms: u64::try_from(SESSION_TTL.as_millis()).expect("it is short"),
             identifier: bytes::Bytes::copy_from_slice(identifier.as_bytes()),
             threads: false,
@@ -166,7 +167,7 @@ impl NativeSeat {
                 token: Some(secret),
                 ..
             } => {
-                self.known = Known::BySession {
+                self.known = Identification::BySession {
                     id: session,
                     secret,
                     seq: 0,
@@ -183,18 +184,18 @@ impl NativeSeat {
 
     /// Keeps the session alive.
     pub(crate) fn keep_alive(&mut self) -> Result<(), String> {
-        let Known::BySession { id: session, .. } = self.known else {
+        let Identification::BySession { id: session, .. } = self.known else {
             return Ok(());
         };
         let id = self.id();
         let sent = Instant::now();
-        let ask = Ask::KeepAlive { session };
-        match self.persist(id, &Client::None, &ask)?.0.message {
+        let ask = ClientRequest::KeepAlive { session };
+        match self.persist(id, &RetryIdentity::None, &ask)?.0.message {
             ServerMessage::Decided {
                 answer: Answer::KeptAlive { .. },
                 ..
             } => {
-                if let Known::BySession { alive, .. } = &mut self.known {
+                if let Identification::BySession { alive, .. } = &mut self.known {
                     *alive = sent;
                 }
                 Ok(())
@@ -204,11 +205,11 @@ impl NativeSeat {
     }
 
     /// Takes a lock. Also returns the request, so that it can be repeated.
-    pub(crate) fn acquire(&mut self, claim: &Claim) -> (Ended, Again) {
+    pub(crate) fn acquire(&mut self, claim: &Claim) -> (AcquireOutcome, RepeatableClaim) {
         let (id, client) = self.next();
         let ask = acquire(&claim.key, claim.mode, claim.life, claim.wait, &self.name);
         let sent = Instant::now();
-        let again = Again {
+        let again = RepeatableClaim {
             id,
             client,
             ask: ask.clone(),
@@ -220,14 +221,18 @@ impl NativeSeat {
                 let in_order = needs_no_offer || self.servers.pauses.had_none(self.server(), sent);
                 ended(&claim.key, answered, is_first && in_order, sent)
             }
-            Err(why) => Ended::NoAnswer(why),
+            Err(why) => AcquireOutcome::NoAnswer(why),
         };
         (ended, again)
     }
 
     /// Repeats the request on a new connection to another server. `None` if that does not answer
     /// now.
-    pub(crate) fn again(&mut self, claim: &Claim, again: &Again) -> Option<Ended> {
+    pub(crate) fn again(
+        &mut self,
+        claim: &Claim,
+        again: &RepeatableClaim,
+    ) -> Option<AcquireOutcome> {
         self.conn = None;
         self.at += 1;
         let sent = Instant::now();
@@ -247,7 +252,7 @@ impl NativeSeat {
     /// the same.
     pub(crate) fn release(&mut self, grant: &Grant, twice: bool) -> Result<Released, String> {
         let (id, client) = self.next();
-        let ask = Ask::release(proof(grant));
+        let ask = ClientRequest::release(proof(grant));
         let first = released(&self.persist(id, &client, &ask)?.0.message)?;
         if twice {
             self.conn = None;
@@ -261,7 +266,7 @@ impl NativeSeat {
     }
 
     /// Queues a claim and disconnects. Returns its ticket.
-    pub(crate) fn queue(&mut self, claim: &Claim) -> Result<(u64, Again), String> {
+    pub(crate) fn queue(&mut self, claim: &Claim) -> Result<(u64, RepeatableClaim), String> {
         let (id, client) = self.next();
         let ask = acquire(&claim.key, claim.mode, claim.life, claim.wait, &self.name);
         let until = Instant::now() + PATIENCE;
@@ -276,7 +281,7 @@ impl NativeSeat {
                 Ok(ServerMessage::Decided {
                     answer: Answer::Queued { ticket, .. },
                     ..
-                }) => return Ok((ticket.get(), Again { id, client, ask })),
+                }) => return Ok((ticket.get(), RepeatableClaim { id, client, ask })),
                 Ok(message) if Instant::now() > until => {
                     return Err(format!("no ticket: {message:?}"));
                 }
@@ -287,21 +292,21 @@ impl NativeSeat {
     }
 
     /// Repeats a request until it is answered.
-    pub(crate) fn come_back(&mut self, claim: &Claim, again: &Again) -> Ended {
+    pub(crate) fn come_back(&mut self, claim: &Claim, again: &RepeatableClaim) -> AcquireOutcome {
         let sent = Instant::now();
         match self.persist(again.id, &again.client, &again.ask) {
             Ok((answered, _)) => ended(&claim.key, answered, false, sent),
-            Err(why) => Ended::NoAnswer(why),
+            Err(why) => AcquireOutcome::NoAnswer(why),
         }
     }
 
     /// The state of a lock.
     pub(crate) fn inspect(&mut self, key: &str) -> Result<LockView, String> {
         let id = self.id();
-        let ask = Ask::Read(Query::Inspect {
+        let ask = ClientRequest::Read(Query::Inspect {
             key: Key::from_path(key).expect("it is a path"),
         });
-        match self.persist(id, &Client::None, &ask)?.0.message {
+        match self.persist(id, &RetryIdentity::None, &ask)?.0.message {
             ServerMessage::Lock(_, view) => Ok(view),
             message => Err(format!("not inspected: {message:?}")),
         }
@@ -310,12 +315,12 @@ impl NativeSeat {
     /// Renews a lease. Returns the time from which the new ttl counts.
     pub(crate) fn renew(&mut self, grant: &Grant) -> Result<Option<Instant>, String> {
         let id = self.id();
-        let ask = Ask::Renew {
+        let ask = ClientRequest::Renew {
             proof: proof(grant),
             ttl_ms: None,
         };
         let sent = Instant::now();
-        let message = self.persist(id, &Client::None, &ask)?.0.message;
+        let message = self.persist(id, &RetryIdentity::None, &ask)?.0.message;
         Ok(match message {
             ServerMessage::Decided {
                 answer: Answer::Renewed { .. },
@@ -328,10 +333,10 @@ impl NativeSeat {
 
 /// A request that can be repeated.
 #[derive(Clone, Debug)]
-pub(crate) struct Again {
+pub(crate) struct RepeatableClaim {
     id: RequestId,
-    client: Client,
-    ask: Ask,
+    client: RetryIdentity,
+    ask: ClientRequest,
 }
 
 fn proof(grant: &Grant) -> Proof {
@@ -357,7 +362,7 @@ fn released(message: &ServerMessage) -> Result<Released, String> {
     }
 }
 
-fn ended(key: &str, answered: Answered, is_placed: bool, sent: Instant) -> Ended {
+fn ended(key: &str, answered: Answers, is_placed: bool, sent: Instant) -> AcquireOutcome {
     let queued = match answered.queued {
         Some(ServerMessage::Decided {
             answer: Answer::Queued { ticket, .. },
@@ -372,7 +377,7 @@ fn ended(key: &str, answered: Answered, is_placed: bool, sent: Instant) -> Ended
             token: Some(token),
             slot,
             item: _,
-        } => Ended::Granted(Grant {
+        } => AcquireOutcome::Granted(Grant {
             key: key.to_owned(),
             fence: grant.fence.get(),
             token,
@@ -382,18 +387,18 @@ fn ended(key: &str, answered: Answered, is_placed: bool, sent: Instant) -> Ended
             entered: is_placed.then(|| entered(queued, slot)),
             is_replayed: grant.replayed,
         }),
-        ServerMessage::Rejected(rejection) => Ended::Refused(rejection.code),
-        message => Ended::NoAnswer(format!("no answer to an acquire: {message:?}")),
+        ServerMessage::Rejected(rejection) => AcquireOutcome::Refused(rejection.code),
+        message => AcquireOutcome::NoAnswer(format!("no answer to an acquire: {message:?}")),
     }
 }
 
-fn entered(queued: Option<(u64, Slot)>, granted: Slot) -> Entered {
+fn entered(queued: Option<(u64, Slot)>, granted: Slot) -> Arrival {
     match queued {
-        Some((ticket, slot)) => Entered::Queued {
+        Some((ticket, slot)) => Arrival::Queued {
             slot: slot.get(),
             ticket,
         },
-        None => Entered::Granted {
+        None => Arrival::Granted {
             slot: granted.get(),
         },
     }

@@ -30,7 +30,7 @@ pub(crate) struct ClaimArgs {
     #[arg(long, short = 't', value_name = "TIME", default_value = "30s", value_parser = ttl)]
     pub(crate) ttl: Ttl,
     #[command(flatten)]
-    pub(crate) share: Share,
+    pub(crate) share: ModeArgs,
     /// Name that others see as the holder; shortened to 128 bytes. Default: user, host, process and program.
     #[arg(long, value_name = "TEXT", value_parser = holder_name::parse)]
     pub(crate) holder: Option<String>,
@@ -67,7 +67,7 @@ pub(crate) struct ClaimArgs {
 /// The mode of a lock, given by one of these options.
 #[derive(Debug, Args)]
 #[group(multiple = false)]
-pub(crate) struct Share {
+pub(crate) struct ModeArgs {
     /// Share the lock with other holders that use --shared.
     #[arg(long)]
     shared: bool,
@@ -79,7 +79,7 @@ pub(crate) struct Share {
     permits: Option<Mode>,
 }
 
-impl Share {
+impl ModeArgs {
     /// The requested mode, if one was given.
     pub(crate) fn mode(&self) -> Option<Mode> {
         let shared = self.shared.then_some(Mode::Shared);

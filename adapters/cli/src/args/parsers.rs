@@ -13,8 +13,10 @@ use tenure_core::base::limits::{
     GRACE_MS_MIN, PERMITS_MAX, TTL_MS_MAX, TTL_MS_MIN, VALUE_BYTES_MAX, WAIT_MS_MAX,
 };
 use tenure_core::base::token::{PrivateKey, TokenText};
-use tenure_core::base::values::{self, Address, Span, bare, is_longest_wait, is_unbounded};
-use tenure_core::protocol::key::Doubt;
+use tenure_core::base::values::{
+    self, Address, ParsedDuration, bare, is_longest_wait, is_unbounded,
+};
+use tenure_core::protocol::key::NameLint;
 use tenure_server::settings::path_in;
 
 const HOUR_MS: u64 = 3_600_000;
@@ -22,7 +24,7 @@ const HOUR_MS: u64 = 3_600_000;
 /// Parses `30s`, `250ms`, `5m` or `2h`. Other programs read a number without a unit as seconds.
 /// Here a small number without a unit is refused, and a large one means milliseconds.
 pub(crate) fn duration(text: &str) -> Result<Duration, String> {
-    let span = Span::parse(text).map_err(|error| error.to_string())?;
+    let span = ParsedDuration::parse(text).map_err(|error| error.to_string())?;
     let ms = span.ms();
     if span.may_be_seconds() {
         let number = bare(text);
@@ -100,7 +102,7 @@ pub(crate) fn name(text: &str) -> Result<Key, String> {
         Some(doubt) => {
             let (why, quoted) = (doubt.text(), key.in_quotes());
             let braces =
-                (doubt == Doubt::Pairs).then(|| format!("; for pairs, write '{{{text}}}'"));
+                (doubt == NameLint::Pairs).then(|| format!("; for pairs, write '{{{text}}}'"));
             let braces = braces.unwrap_or_default();
             Err(format!(
                 "{why}{braces}; if you mean this name, write '{quoted}'"

@@ -21,7 +21,7 @@ const NOT_JOIN: [&str; 3] = ["dev", "bootstrap", "restore"];
 /// The arguments of `serve`.
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("placed").args(["config", "listen"]))]
-pub(crate) struct Serve {
+pub(crate) struct ServeArgs {
     /// Configuration file of this server.
     #[arg(long, value_name = "FILE")]
     pub(crate) config: Option<PathBuf>,

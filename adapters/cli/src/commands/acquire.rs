@@ -1,22 +1,22 @@
 //! The commands `acquire`, `release`, `explain`, `show` and `ls`.
 
 use crate::args::{
-    AcquireArgs, ClaimArgs, Explain, GrantProofArgs, Kinds, Ls, ReleaseArgs, Service, Show, Ttl,
-    holder_name,
+    AcquireArgs, ClaimArgs, ExplainArgs, GrantProofArgs, LsArgs, ReleaseArgs, ReservedArgs,
+    ServiceArgs, ShowArgs, Ttl, holder_name,
 };
 use crate::commands::admin::user;
 use crate::commands::limit::{ApplyingLimits, warn_if_unlimited};
 use crate::connect::client::{SILENCE, answered, options, service};
 use crate::connect::grant_end;
 use crate::output::exit::{Code, Exit};
-use crate::output::print::{self, Output};
+use crate::output::print::{self, OutputFormat};
 use crate::output::table::TablePrinter;
 use crate::output::{lock_view, suggested_commands};
 use bytes::Bytes;
 use std::time::Duration;
 use tenure_client::{
-    Ask, Client, Error, Explained, Failed, Guard, Listing, LockRequest, Mode, Proof, Selector,
-    TicketId, codes,
+    Client, ClientRequest, Error, Explained, Failed, Guard, Listing, LockRequest, Mode, Proof,
+    Selector, TicketId, codes,
 };
 use tenure_core::base::limits::{PAGE_MAX, WAIT_MS_MAX};
 use tenure_core::protocol::key::path_prefix;
@@ -116,7 +116,7 @@ pub(crate) async fn acquire(acquire: &AcquireArgs) -> Result<(), Exit> {
     print::grant(&grant, &guard.leave().text(), acquire.view.output)
 }
 
-pub(crate) async fn explain(words: &Explain) -> Result<(), Exit> {
+pub(crate) async fn explain(words: &ExplainArgs) -> Result<(), Exit> {
     let asked = &words.acquire;
     if let Some(name) = &words.user {
         return user::explain(name, asked).await;
@@ -132,7 +132,7 @@ pub(crate) async fn explain(words: &Explain) -> Result<(), Exit> {
         Some(pairs) => Some(ApplyingLimits::of(&client, pairs).await?),
         None => None,
     };
-    if let (Some(limits), Output::Table) = (&limits, asked.view.output) {
+    if let (Some(limits), OutputFormat::Table) = (&limits, asked.view.output) {
         limits.print()?;
     }
     let limits = limits.as_ref().map(ApplyingLimits::json);
@@ -145,12 +145,19 @@ pub(crate) async fn explain(words: &Explain) -> Result<(), Exit> {
 }
 
 /// Prints what a request would result in.
-pub(crate) async fn explained(client: &Client, ask: Ask, output: Output) -> Result<(), Exit> {
+pub(crate) async fn explained(
+    client: &Client,
+    ask: ClientRequest,
+    output: OutputFormat,
+) -> Result<(), Exit> {
     print::explained(&client.explain(ask).await?.value, None, output)
 }
 
 /// A client, and the proof of a grant for it.
-pub(crate) fn proved(grant: &GrantProofArgs, service: &Service) -> Result<(Client, Proof), Exit> {
+pub(crate) fn proved(
+    grant: &GrantProofArgs,
+    service: &ServiceArgs,
+) -> Result<(Client, Proof), Exit> {
     if grant.token.key.is_some() && grant.key.is_none() {
         let why = "the token is bound to a key: add --key FILE";
         return Err(Exit::usage(why));
@@ -165,10 +172,10 @@ pub(crate) async fn release(release: &ReleaseArgs) -> Result<(), Exit> {
     let to = release.to.map(TicketId::new);
     if release.trial.explain {
         let ask = match to {
-            Some(to) => Ask::Transfer { proof, to },
-            None => Ask::release(proof),
+            Some(to) => ClientRequest::Transfer { proof, to },
+            None => ClientRequest::release(proof),
         };
-        return explained(&client, ask, Output::Table).await;
+        return explained(&client, ask, OutputFormat::Table).await;
     }
     if let Some(to) = to {
         let handed = client.transfer(proof, to).await;
@@ -188,7 +195,7 @@ pub(crate) async fn release(release: &ReleaseArgs) -> Result<(), Exit> {
     }
 }
 
-pub(crate) async fn show(show: &Show) -> Result<(), Exit> {
+pub(crate) async fn show(show: &ShowArgs) -> Result<(), Exit> {
     let client = service(&show.view.service)?;
     let key = show.name.clone();
     let seen = match show.freshness.stale {
@@ -197,12 +204,12 @@ pub(crate) async fn show(show: &Show) -> Result<(), Exit> {
     };
     print::warn_if_stale(&seen);
     match show.view.output {
-        Output::Json => print::line(lock_view::json(&seen.value)),
-        Output::Table => print::lines(lock_view::lines(&seen.value)),
+        OutputFormat::Json => print::line(lock_view::json(&seen.value)),
+        OutputFormat::Table => print::lines(lock_view::lines(&seen.value)),
     }
 }
 
-pub(crate) async fn ls(ls: &Ls) -> Result<(), Exit> {
+pub(crate) async fn ls(ls: &LsArgs) -> Result<(), Exit> {
     let client = service(&ls.view.service)?;
     let mut table = TablePrinter::new(["LOCK", "MODE", "LEFT", "WAITING", "HOLDER"]);
     let mut listing = Listing {
@@ -237,8 +244,8 @@ pub(crate) async fn ls(ls: &Ls) -> Result<(), Exit> {
         }
         let page = seen.value;
         match ls.view.output {
-            Output::Table => table.page(page.locks.iter().map(lock_view::row))?,
-            Output::Json => print::lines(page.locks.iter().map(lock_view::json))?,
+            OutputFormat::Table => table.page(page.locks.iter().map(lock_view::row))?,
+            OutputFormat::Json => print::lines(page.locks.iter().map(lock_view::json))?,
         }
         match page.locks.last() {
             Some(last) if page.more => listing.go_on_behind(last.key.clone(), last.waiting),
@@ -251,11 +258,11 @@ pub(crate) async fn ls(ls: &Ls) -> Result<(), Exit> {
 /// with `--reserved`, because released scripts do not expect them.
 pub(crate) async fn of_every_kind<T>(
     selector: Option<&Selector>,
-    kinds: Kinds,
-    output: Output,
+    kinds: ReservedArgs,
+    output: OutputFormat,
     read: impl AsyncFn(Option<Selector>) -> Result<T, Error>,
 ) -> Result<T, Error> {
-    if output == Output::Json && !kinds.reserved {
+    if output == OutputFormat::Json && !kinds.reserved {
         return read(selector.cloned()).await;
     }
     match read(including_reserved(selector)).await {

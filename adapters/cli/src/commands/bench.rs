@@ -45,15 +45,15 @@ use tenure_server::console::progress::timed;
 
 /// How the clients of a run reach the servers.
 struct Target {
-    speaks: Speaks,
+    speaks: ClientProtocol,
     endpoints: Vec<SocketAddr>,
     dialer: Dialer,
     api_key: ApiKey,
 }
 
 /// Servers that the bench has started.
-trait Servers {
-    fn target(&self, speaks: Speaks) -> Target;
+trait BenchServers {
+    fn target(&self, speaks: ClientProtocol) -> Target;
     /// Whether the default warm-up is over. Ask only while the servers are under load.
     fn is_warm(&self) -> Result<bool, Exit>;
     /// Whether the servers still use the disk for the load that has ended.
@@ -87,7 +87,7 @@ struct RunState {
     .args(["against", "against_http", "etcd", "redis"])
     .multiple(true)
     .conflicts_with_all(["endpoints", "tls", "failover", "catch_up", "waiters", "listeners"]))]
-pub(crate) struct Bench {
+pub(crate) struct BenchArgs {
     /// Number of servers to start on loopback, each in its own process.
     #[arg(long, value_name = "N", default_value_t = 3,
           value_parser = clap::value_parser!(u16).range(1..=9))]
@@ -178,7 +178,7 @@ trait BenchResult {
     fn table(&self) -> String;
 }
 
-pub(crate) fn run(bench: &Bench) -> Result<(), Exit> {
+pub(crate) fn run(bench: &BenchArgs) -> Result<(), Exit> {
     let outcome = block_on(async {
         let mut stop = Signals::listen([Signal::TERM, Signal::INT].map(Signal::as_raw))?;
         // Dropping the measurement ends its servers, and removes their files.
@@ -197,7 +197,7 @@ pub(crate) fn run(bench: &Bench) -> Result<(), Exit> {
 }
 
 /// Runs the chosen measurement.
-async fn measured(bench: &Bench) -> Result<Box<dyn BenchResult>, Exit> {
+async fn measured(bench: &BenchArgs) -> Result<Box<dyn BenchResult>, Exit> {
     Ok(if let Some(times) = bench.failover {
         Box::new(failover::measure(bench, times).await?)
     } else if bench.catch_up {
@@ -213,8 +213,8 @@ async fn measured(bench: &Bench) -> Result<Box<dyn BenchResult>, Exit> {
     })
 }
 
-async fn measure(bench: &Bench) -> Result<RunReport, Exit> {
-    let speaks = Speaks::of(bench);
+async fn measure(bench: &BenchArgs) -> Result<RunReport, Exit> {
+    let speaks = ClientProtocol::of(bench);
     let (servers, counted, cold_start) = if bench.endpoints.is_empty() {
         let own = LocalCluster::start(bench).await?;
         let counted = count(bench, speaks, &own, "").await?;
@@ -248,27 +248,27 @@ struct Measurement {
 
 /// Runs the clients against servers of this bench.
 async fn count(
-    bench: &Bench,
-    speaks: Speaks,
-    own: &dyn Servers,
+    bench: &BenchArgs,
+    speaks: ClientProtocol,
+    own: &dyn BenchServers,
     turn: &str,
 ) -> Result<Measurement, Exit> {
     count_at(bench, own.target(speaks), Some(own), turn).await
 }
 
 /// The name of a side's turn in a comparison, for the progress line. `round` counts from 1.
-fn turn(bench: &Bench, round: u16, side: &str) -> String {
+fn turn(bench: &BenchArgs, round: u16, side: &str) -> String {
     format!(" (round {round} of {}, {side})", bench.rounds)
 }
 
 /// Runs the clients. What the servers use is measured only if they are those of this bench.
 async fn count_at(
-    bench: &Bench,
+    bench: &BenchArgs,
     target: Target,
-    own: Option<&dyn Servers>,
+    own: Option<&dyn BenchServers>,
     turn: &str,
 ) -> Result<Measurement, Exit> {
-    let usage = || own.map_or(Ok(ResourceUsage::default()), Servers::usage);
+    let usage = || own.map_or(Ok(ResourceUsage::default()), BenchServers::usage);
     let target = Arc::new(target);
     let state = Arc::new(RunState {
         phase: AtomicU8::new(WARM),
@@ -294,7 +294,7 @@ async fn count_at(
     };
     let warm_up = async {
         run_for(bench.warm_up.unwrap_or(WARM_UP_SECONDS)).await?;
-        while bench.warm_up.is_none() && !own.map_or(Ok(true), Servers::is_warm)? {
+        while bench.warm_up.is_none() && !own.map_or(Ok(true), BenchServers::is_warm)? {
             run_for(WARM_UP_SECONDS).await?;
         }
         Ok::<(), Exit>(())
@@ -321,9 +321,8 @@ async fn count_at(
     })
 }
 
-/// The protocol of a client.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-enum Speaks {
+enum ClientProtocol {
     Native,
     Http,
     /// HTTP, as the gateway of etcd speaks it.
@@ -332,8 +331,8 @@ enum Speaks {
     Redis,
 }
 
-impl Speaks {
-    const fn of(bench: &Bench) -> Self {
+impl ClientProtocol {
+    const fn of(bench: &BenchArgs) -> Self {
         // `--etcd` implies HTTP, unless `--native` is given.
         let is_implied = bench.etcd.is_some() && !bench.native && !bench.against_http;
         if bench.http || is_implied {
@@ -358,17 +357,21 @@ impl BenchClient {
         let at = target.endpoints[number as usize % target.endpoints.len()];
         let by = (&target.dialer, &target.api_key);
         Ok(match target.speaks {
-            Speaks::Native => Self::Native(
+            ClientProtocol::Native => Self::Native(
                 native_client::NativeClient::connect_by(by, at, key)
                     .await?
                     .into(),
             ),
-            Speaks::Http => {
+            ClientProtocol::Http => {
                 Self::Http(http_client::HttpClient::connect(by, at, key, number).await?)
             }
-            Speaks::EtcdGateway => Self::EtcdGateway(etcd::GatewayClient::connect(at, key).await?),
-            Speaks::EtcdGrpc => Self::EtcdGrpc(etcd::GrpcClient::connect(at, key).await?),
-            Speaks::Redis => Self::Redis(redis::RedisClient::connect(at, key, number).await?),
+            ClientProtocol::EtcdGateway => {
+                Self::EtcdGateway(etcd::GatewayClient::connect(at, key).await?)
+            }
+            ClientProtocol::EtcdGrpc => Self::EtcdGrpc(etcd::GrpcClient::connect(at, key).await?),
+            ClientProtocol::Redis => {
+                Self::Redis(redis::RedisClient::connect(at, key, number).await?)
+            }
         })
     }
 

@@ -1,20 +1,20 @@
 //! `revoke`, `force-unlock`, `kill`: an operator takes locks from their holders.
 
-use crate::args::{Trial, ViewArgs, duration, name, number, session};
+use crate::args::{DryRunArgs, ViewArgs, duration, name, number, session};
 use crate::commands::acquire::{explained, user_name, with_holders};
 use crate::connect::client::service;
 use crate::output::exit::Exit;
 use crate::output::lock_view;
-use crate::output::print::{self, Output};
+use crate::output::print::{self, OutputFormat};
 use clap::Args;
 use std::time::Duration;
-use tenure_client::{Ask, Fence, Force, Key, SessionId, codes};
+use tenure_client::{ClientRequest, Fence, Force, Key, SessionId, codes};
 
 /// The arguments of `revoke`.
 #[derive(Debug, Args)]
 pub(crate) struct RevokeArgs {
     #[command(flatten)]
-    taking: Taking,
+    taking: ForceArgs,
     /// Time for the holder to finish. It always keeps the lock until its current lease ends.
     #[arg(long, value_name = "TIME", default_value = "0s", value_parser = duration)]
     after: Duration,
@@ -22,7 +22,7 @@ pub(crate) struct RevokeArgs {
 
 /// The arguments of commands that take a lock from its holder.
 #[derive(Debug, Args)]
-pub(crate) struct Taking {
+pub(crate) struct ForceArgs {
     /// Name of the lock.
     #[arg(value_name = "NAME", value_parser = name)]
     name: Key,
@@ -32,7 +32,7 @@ pub(crate) struct Taking {
     #[command(flatten)]
     cause: CauseArgs,
     #[command(flatten)]
-    trial: Trial,
+    trial: DryRunArgs,
     #[command(flatten)]
     view: ViewArgs,
 }
@@ -49,7 +49,7 @@ pub(crate) struct KillArgs {
     #[command(flatten)]
     cause: CauseArgs,
     #[command(flatten)]
-    trial: Trial,
+    trial: DryRunArgs,
     #[command(flatten)]
     view: ViewArgs,
 }
@@ -79,7 +79,7 @@ pub(crate) async fn revoke(revoke: &RevokeArgs) -> Result<(), Exit> {
 }
 
 /// Revokes a lock after `after_ms`, or without that takes it from its holder at once.
-pub(crate) async fn take(taking: &Taking, after_ms: Option<u64>) -> Result<(), Exit> {
+pub(crate) async fn take(taking: &ForceArgs, after_ms: Option<u64>) -> Result<(), Exit> {
     let client = service(&taking.view.service)?;
     let output = taking.view.output;
     let force = Force {
@@ -93,8 +93,8 @@ pub(crate) async fn take(taking: &Taking, after_ms: Option<u64>) -> Result<(), E
     let held = holders.find(|holder| holder.fence == force.fence);
     let others = held.map_or_else(Vec::new, |held| held.others);
     if taking.trial.explain {
-        explained(&client, Ask::Force(force), output).await?;
-        let others = lock_view::others(&others).filter(|_| output == Output::Table);
+        explained(&client, ClientRequest::Force(force), output).await?;
+        let others = lock_view::others(&others).filter(|_| output == OutputFormat::Table);
         return print::lines(others);
     }
     let forced = client.force_unlock(force).await;
@@ -112,7 +112,7 @@ pub(crate) async fn kill(kill: &KillArgs) -> Result<(), Exit> {
         cause: kill.cause.said(),
     };
     if kill.trial.explain {
-        return explained(&client, Ask::Kill(wanted), kill.view.output).await;
+        return explained(&client, ClientRequest::Kill(wanted), kill.view.output).await;
     }
     print::killed(&client.kill_session(wanted).await?, kill.view.output)
 }

@@ -1,19 +1,19 @@
 //! `history`: the past events of locks. `watch`: their events as they happen.
 
-use crate::args::{Freshness, Kinds, ViewArgs, name, prefix, selector};
+use crate::args::{FreshnessArgs, ReservedArgs, ViewArgs, name, prefix, selector};
 use crate::commands::acquire::{of_every_kind, outlast};
 use crate::connect::client::service;
 use crate::output::exit::Exit;
 use crate::output::print::{
-    Output, cause, lines, lock_name, millis, mode, shared, text, time, warn_if_stale,
+    OutputFormat, cause, lines, lock_name, millis, mode, shared, text, time, warn_if_stale,
 };
 use crate::output::table::TablePrinter;
 use bytes::Bytes;
 use clap::Args;
 use serde_json::{Value, json};
 use tenure_client::{
-    Claim, ClusterTime, EventId, EventPage, EventQuery, Key, Scope, Seen, Selector, Transition,
-    What,
+    Claim, ClusterTime, EventId, EventPage, EventQuery, Key, LockEvent, LockEventKind, Scope, Seen,
+    Selector,
 };
 use tenure_core::base::limits::HISTORY_PAGE_MAX;
 use tenure_core::base::values;
@@ -23,12 +23,12 @@ use tenure_core::protocol::key::path_prefix;
 #[derive(Debug, Args)]
 pub(crate) struct HistoryArgs {
     #[command(flatten)]
-    of: Of,
+    of: EventScopeArgs,
     /// Maximum number of events.
     #[arg(long, short = 'n', value_name = "N", default_value_t = 20, value_parser = events_count)]
     limit: usize,
     #[command(flatten)]
-    freshness: Freshness,
+    freshness: FreshnessArgs,
     #[command(flatten)]
     view: ViewArgs,
 }
@@ -37,14 +37,14 @@ pub(crate) struct HistoryArgs {
 #[derive(Debug, Args)]
 pub(crate) struct WatchArgs {
     #[command(flatten)]
-    of: Of,
+    of: EventScopeArgs,
     #[command(flatten)]
     view: ViewArgs,
 }
 
 /// The locks whose events are read, and where to begin.
 #[derive(Debug, Args)]
-struct Of {
+struct EventScopeArgs {
     /// Name of the lock. Default: all locks.
     #[arg(value_name = "NAME", value_parser = name, conflicts_with_all = ["prefix", "selector"])]
     name: Option<Key>,
@@ -58,7 +58,7 @@ struct Of {
     #[arg(long, value_name = "MOMENT", value_parser = moment)]
     since: Option<EventId>,
     #[command(flatten)]
-    kinds: Kinds,
+    kinds: ReservedArgs,
 }
 
 /// Prints the last events, or with `--since` the first ones after that position.
@@ -116,7 +116,7 @@ pub(crate) async fn watch(watch: &WatchArgs) -> Result<(), Exit> {
     }
 }
 
-impl Of {
+impl EventScopeArgs {
     fn scope(&self, selector: Option<Selector>) -> Scope {
         match &self.name {
             Some(name) => Scope::Lock(name.clone()),
@@ -129,14 +129,18 @@ impl Of {
 }
 
 /// Prints events, the oldest first.
-fn print(seen: &Seen<EventPage>, table: &mut TablePrinter<7>, output: Output) -> Result<(), Exit> {
+fn print(
+    seen: &Seen<EventPage>,
+    table: &mut TablePrinter<7>,
+    output: OutputFormat,
+) -> Result<(), Exit> {
     let (page, now) = (&seen.value, seen.stamp);
     if page.is_cut {
         eprintln!("tenure: the server no longer has some earlier events");
     }
     let events = page.transitions.iter();
     match output {
-        Output::Table => {
+        OutputFormat::Table => {
             let mut rest = events.clone();
             let shown = events.filter(|event| {
                 rest.next();
@@ -144,26 +148,26 @@ fn print(seen: &Seen<EventPage>, table: &mut TablePrinter<7>, output: Output) ->
             });
             table.page(shown.map(|event| row(event, now)))
         }
-        Output::Json => lines(events.map(|event| document(event, now))),
+        OutputFormat::Json => lines(events.map(|event| document(event, now))),
     }
 }
 
 /// Whether a claim left the queue because it was granted. In a table, `left` would read as "gave up".
-fn is_served(event: &Transition, later: &[Transition]) -> bool {
+fn is_served(event: &LockEvent, later: &[LockEvent]) -> bool {
     let mut same_entry = later
         .iter()
         .take_while(|next| next.moment.slot == event.moment.slot);
-    event.what == What::Left
+    event.what == LockEventKind::Left
         && same_entry
             .find(|next| next.claim != event.claim)
-            .is_some_and(|next| next.what == What::Granted && next.holder == event.holder)
+            .is_some_and(|next| next.what == LockEventKind::Granted && next.holder == event.holder)
 }
 
 fn head() -> TablePrinter<7> {
     TablePrinter::new(["AGO", "EVENT", "LOCK", "MODE", "CLAIM", "HOLDER", "WHY"])
 }
 
-fn row(event: &Transition, now: ClusterTime) -> [String; 7] {
+fn row(event: &LockEvent, now: ClusterTime) -> [String; 7] {
     let claim = match event.claim {
         Claim::Grant(fence) => format!("fence {fence}"),
         Claim::Ticket(ticket) => format!("ticket {ticket}"),
@@ -179,7 +183,7 @@ fn row(event: &Transition, now: ClusterTime) -> [String; 7] {
     ]
 }
 
-fn document(event: &Transition, now: ClusterTime) -> Value {
+fn document(event: &LockEvent, now: ClusterTime) -> Value {
     let (fence, ticket) = match event.claim {
         Claim::Grant(fence) => (Some(fence.get()), None),
         Claim::Ticket(ticket) => (None, Some(ticket.to_string())),

@@ -4,7 +4,7 @@ use crate::args::{ViewArgs, number, short_name};
 use crate::commands::paged_list::{ListArgs, ListRow};
 use crate::connect::client::service;
 use crate::output::exit::Exit;
-use crate::output::print::{Output, age, at_most, hex, joined, line, lines, text, time};
+use crate::output::print::{OutputFormat, age, at_most, hex, joined, line, lines, text, time};
 use clap::Args;
 use serde_json::{Value, json};
 use tenure_client::{
@@ -27,10 +27,10 @@ pub(crate) struct ItemsArgs {
     failed: bool,
     /// Retry at once, with a fresh count of attempts: one item, all failed items, or the failed items whose pairs match a condition.
     #[arg(long, value_name = "ID|all|CONDITION", value_parser = chosen, requires = "queue", conflicts_with_all = ["drop", "selector", "sort"])]
-    retry: Option<Chosen>,
+    retry: Option<ItemSelection>,
     /// Remove one item, all items, or the items whose pairs match a condition. With --failed, only failed ones. Items that workers have stay.
     #[arg(long, value_name = "ID|all|CONDITION", value_parser = chosen, requires = "queue", conflicts_with_all = ["selector", "sort"])]
-    drop: Option<Chosen>,
+    drop: Option<ItemSelection>,
     #[command(flatten)]
     list: ListArgs,
     #[command(flatten)]
@@ -39,22 +39,22 @@ pub(crate) struct ItemsArgs {
 
 /// The items to retry or to drop.
 #[derive(Clone, Debug)]
-enum Chosen {
+enum ItemSelection {
     One(ItemId),
     /// Without a selector, all.
     Matching(Option<Selector>),
 }
 
-fn chosen(text: &str) -> Result<Chosen, String> {
+fn chosen(text: &str) -> Result<ItemSelection, String> {
     if let Ok(id) = number(text) {
-        return Ok(Chosen::One(ItemId::new(id)));
+        return Ok(ItemSelection::One(ItemId::new(id)));
     }
     if text.trim().eq_ignore_ascii_case("all") {
-        return Ok(Chosen::Matching(None));
+        return Ok(ItemSelection::Matching(None));
     }
     let expected =
         |why| format!("expected an item's ID, `all`, or a condition on its pairs: {why}");
-    Ok(Chosen::Matching(Some(
+    Ok(ItemSelection::Matching(Some(
         Selector::parse(text).map_err(expected)?,
     )))
 }
@@ -67,11 +67,11 @@ pub(crate) async fn items(items: &ItemsArgs) -> Result<(), Exit> {
     };
     let state = items.failed.then_some(ItemState::Failed);
     let (verb, changed) = match (items.retry.clone(), items.drop.clone()) {
-        (Some(Chosen::One(item)), _) => {
+        (Some(ItemSelection::One(item)), _) => {
             client.retry_item(queue, item).await?;
             ("Retried", vec![item])
         }
-        (None, Some(Chosen::One(item))) if items.failed => {
+        (None, Some(ItemSelection::One(item))) if items.failed => {
             let dropped = client.drop_failed_item(queue, item).await;
             dropped.map_err(|error| match error.is(codes::NO_SUCH_ITEM) {
                 true => Exit {
@@ -82,14 +82,14 @@ pub(crate) async fn items(items: &ItemsArgs) -> Result<(), Exit> {
             })?;
             ("Dropped", vec![item])
         }
-        (None, Some(Chosen::One(item))) => {
+        (None, Some(ItemSelection::One(item))) => {
             client.drop_item(queue, item).await?;
             ("Dropped", vec![item])
         }
-        (Some(Chosen::Matching(selector)), _) => {
+        (Some(ItemSelection::Matching(selector)), _) => {
             ("Retried", client.retry_items(queue, selector).await?)
         }
-        (None, Some(Chosen::Matching(selector))) => {
+        (None, Some(ItemSelection::Matching(selector))) => {
             ("Dropped", client.drop_items(queue, state, selector).await?)
         }
         (None, None) => {
@@ -99,9 +99,9 @@ pub(crate) async fn items(items: &ItemsArgs) -> Result<(), Exit> {
     };
     let document = |item: &ItemId| json!({ "queue": queue, "item": item.to_string() });
     match (output, &*changed) {
-        (Output::Json, _) => lines(changed.iter().map(document)),
-        (Output::Table, [item]) => line(format!("{verb} item {item}.")),
-        (Output::Table, _) => line(format!("{verb} {} items.", changed.len())),
+        (OutputFormat::Json, _) => lines(changed.iter().map(document)),
+        (OutputFormat::Table, [item]) => line(format!("{verb} item {item}.")),
+        (OutputFormat::Table, _) => line(format!("{verb} {} items.", changed.len())),
     }
 }
 

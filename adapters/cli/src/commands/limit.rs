@@ -1,10 +1,10 @@
 //! `limit`: adds, overrides, lists and removes limits. Also the limits in the output of `explain`.
 
-use crate::args::{ClaimArgs, Service, ViewArgs, group, short_name};
+use crate::args::{ClaimArgs, ServiceArgs, ViewArgs, group, short_name};
 use crate::commands::paged_list::{ListArgs, ListRow};
 use crate::connect::client::{SILENCE, service};
 use crate::output::exit::Exit;
-use crate::output::print::{Output, holder_json, joined, line, text};
+use crate::output::print::{OutputFormat, holder_json, joined, line, text};
 use crate::output::table::TablePrinter;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
@@ -35,7 +35,7 @@ Example:
         #[arg(long, value_name = "NAMES", value_parser = group(), overrides_with = "group")]
         group: Group,
         #[command(flatten)]
-        setting: LimitSetting,
+        setting: LimitSettingArgs,
     },
     /// Set a different maximum for specific values.
     #[command(after_help = "Example:  tenure limit override per-repo repo=web --max 10")]
@@ -50,7 +50,7 @@ Example:
         #[arg(long, value_name = "NAME", value_parser = short_name)]
         name: Option<String>,
         #[command(flatten)]
-        setting: LimitSetting,
+        setting: LimitSettingArgs,
     },
     /// List limits and overrides. USED and WAITING are sums over all values, while MAX bounds each value.
     #[command(alias = "list")]
@@ -69,28 +69,28 @@ Example:
         #[arg(value_name = "LIMIT", value_parser = full_name)]
         limit: String,
         #[command(flatten)]
-        service: Service,
+        service: ServiceArgs,
     },
 }
 
 /// The options that `limit add` and `limit override` share.
 #[derive(Debug, Args)]
-pub(crate) struct LimitSetting {
+pub(crate) struct LimitSettingArgs {
     /// Most permits at once for each combination of values; 0 refuses all claims, `none` only counts them.
     #[arg(long, value_name = "N|none", value_parser = maximum)]
-    max: Maximum,
+    max: LimitMaximum,
     #[command(flatten)]
     view: ViewArgs,
 }
 
 /// The maximum of a limit. `None` counts without a bound.
 #[derive(Clone, Copy, Debug)]
-struct Maximum(Option<u32>);
+struct LimitMaximum(Option<u32>);
 
-fn maximum(text: &str) -> Result<Maximum, String> {
+fn maximum(text: &str) -> Result<LimitMaximum, String> {
     match values::number(text) {
-        Some(max @ ..=PERMITS_MAX) => Ok(Maximum(Some(max))),
-        None if values::is_unbounded(text) => Ok(Maximum(None)),
+        Some(max @ ..=PERMITS_MAX) => Ok(LimitMaximum(Some(max))),
+        None if values::is_unbounded(text) => Ok(LimitMaximum(None)),
         _ => Err(format!("expected 0 to {PERMITS_MAX}, or none")),
     }
 }
@@ -161,7 +161,7 @@ fn name_of(group: &Group) -> String {
         })
 }
 
-async fn set(name: &str, group: &Group, setting: &LimitSetting) -> Result<(), Exit> {
+async fn set(name: &str, group: &Group, setting: &LimitSettingArgs) -> Result<(), Exit> {
     let client = service(&setting.view.service)?;
     let is_new = match client.set_limit(name, group.clone(), setting.max.0).await {
         Err(error) if error.is(codes::LIMIT_CONFLICT) && name.contains('/') => {
@@ -178,7 +178,7 @@ async fn set(name: &str, group: &Group, setting: &LimitSetting) -> Result<(), Ex
         let undo = format!("to remove it, run `tenure limit rm {name}`");
         eprintln!("tenure: warning: {}; {undo}", text(doubt));
     }
-    if setting.view.output == Output::Json {
+    if setting.view.output == OutputFormat::Json {
         let mut json = row.json();
         json["created"] = is_new.into();
         return line(json);

@@ -2,7 +2,7 @@
 
 use crate::args::{endpoint, http};
 use crate::connect::probe::is_native;
-use crate::connect::saved_login::{Login, LoginFile, NO_API_KEY, cluster_of, folder};
+use crate::connect::saved_login::{LoginFile, NO_API_KEY, SavedLogin, cluster_of, folder};
 use crate::output::exit::{Code, Exit};
 use crate::output::print::{self, list};
 use clap::Args;
@@ -17,11 +17,11 @@ use tenure_core::base::values::{Address, bare};
 use tenure_rt::net::Dialer;
 use tenure_rt::spawn;
 use tenure_rt::tls::is_foreign;
-use tenure_server::client::{Ask, ask_at, text_at};
+use tenure_server::client::{HttpRequest, ask_at, text_at};
 
 /// The arguments of `login`.
 #[derive(Debug, Args)]
-pub(crate) struct LogIn {
+pub(crate) struct LoginArgs {
     /// A server or load balancer: a host, HOST:PORT with either port, or a URL. If a balancer's native port is not the one after
     /// its HTTP port, give both addresses.
     #[arg(value_name = "ADDRESS", required = true, value_delimiter = ',', value_parser = endpoint)]
@@ -29,7 +29,7 @@ pub(crate) struct LogIn {
 }
 
 /// Checks an API key at a server, and saves the key and the addresses of the servers.
-pub(crate) async fn login(login: &LogIn) -> Result<(), Exit> {
+pub(crate) async fn login(login: &LoginArgs) -> Result<(), Exit> {
     let folder = folder().ok_or_else(|| {
         let what = "neither HOME nor XDG_CONFIG_HOME is set: use TENURE_API_KEY";
         Exit::config(what)
@@ -38,9 +38,9 @@ pub(crate) async fn login(login: &LogIn) -> Result<(), Exit> {
     let dialer = cluster_of(&api_key).and_then(Dialer::trusting);
     let dialer = dialer.ok_or_else(|| Exit::usage(NO_API_KEY))?;
     let (at, native) = sort_ports(&dialer, &login.at).await?;
-    let ask = |path| Ask {
+    let ask = |path| HttpRequest {
         api_key: Some(&api_key),
-        ..Ask::get(path)
+        ..HttpRequest::get(path)
     };
     let silent = Exit::about(Code::NoService, &at);
     let read = async |path| {
@@ -59,7 +59,7 @@ pub(crate) async fn login(login: &LogIn) -> Result<(), Exit> {
     };
     let (me, cluster) = (read("/v1/me").await?, read("/v1/cluster").await?);
     let known = LoginFile {
-        login: Login {
+        login: SavedLogin {
             endpoints: endpoints(&dialer, &at, native, list(&cluster["servers"])).await,
             api_key: api_key.clone(),
         },
@@ -97,7 +97,7 @@ async fn sort_ports(dialer: &Dialer, given: &[String]) -> Result<(String, Vec<St
     http.extend(below.map(String::from));
     let (mut failures, mut code) = (Vec::new(), Code::NoService);
     for at in http {
-        match ask_at(dialer, &at, &Ask::get("/healthz")).await {
+        match ask_at(dialer, &at, &HttpRequest::get("/healthz")).await {
             Ok(_) => return Ok((at, native)),
             Err(error) => {
                 if is_foreign(&error) {

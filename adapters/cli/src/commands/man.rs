@@ -14,26 +14,26 @@ use std::path::PathBuf;
 bash:  tenure completion bash > ~/.local/share/bash-completion/completions/tenure
 zsh:   tenure completion zsh > /usr/local/share/zsh/site-functions/_tenure
 fish:  tenure completion fish > ~/.config/fish/completions/tenure.fish")]
-pub(crate) struct Completion {
+pub(crate) struct CompletionArgs {
     /// Shell for which to print the script.
     shell: Shell,
 }
 
 /// The arguments of `man`.
 #[derive(Debug, Args)]
-pub(crate) struct Man {
+pub(crate) struct ManArgs {
     /// Directory for the pages, such as /usr/local/share/man/man1. It is created if necessary.
     #[arg(value_parser = path())]
     folder: PathBuf,
 }
 
-pub(crate) fn completion(completion: &Completion) -> Result<(), Exit> {
+pub(crate) fn completion(completion: &CompletionArgs) -> Result<(), Exit> {
     let mut script = Vec::new();
     clap_complete::generate(completion.shell, &mut parser(), "tenure", &mut script);
     line(String::from_utf8_lossy(&script).trim_end())
 }
 
-pub(crate) fn man(man: &Man) -> Result<(), Exit> {
+pub(crate) fn man(man: &ManArgs) -> Result<(), Exit> {
     let folder = &man.folder;
     let made = std::fs::create_dir_all(folder);
     let made = made.and_then(|()| clap_mangen::generate_to(parser(), folder));

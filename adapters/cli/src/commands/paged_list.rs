@@ -3,7 +3,7 @@
 use crate::args::{selector, sort_order};
 use crate::connect::client::answered;
 use crate::output::exit::Exit;
-use crate::output::print::{Output, lines};
+use crate::output::print::{OutputFormat, lines};
 use crate::output::table::TablePrinter;
 use clap::Args;
 use serde_json::Value;
@@ -36,7 +36,7 @@ impl ListArgs {
     /// Prints all pages that `read` returns.
     pub(crate) async fn print<const N: usize, T: ListRow<N>>(
         &self,
-        output: Output,
+        output: OutputFormat,
         read: impl AsyncFn(Paging) -> Result<Seen<RowPage<T>>, Error>,
     ) -> Result<(), Exit> {
         let mut table = TablePrinter::new(T::HEAD);
@@ -48,8 +48,8 @@ impl ListArgs {
         loop {
             let page = answered(read(paging.clone())).await?.value;
             match output {
-                Output::Table => table.page(page.rows.iter().map(T::cells))?,
-                Output::Json => lines(page.rows.iter().map(T::json))?,
+                OutputFormat::Table => table.page(page.rows.iter().map(T::cells))?,
+                OutputFormat::Json => lines(page.rows.iter().map(T::json))?,
             }
             match page.rows.last() {
                 Some(last) if page.more => paging.after = Some(last.after()),

@@ -3,7 +3,7 @@
 use crate::args::{ViewArgs, duration, pairs, short_name};
 use crate::connect::client::service;
 use crate::output::exit::{Code, Exit};
-use crate::output::print::{Output, line};
+use crate::output::print::{OutputFormat, line};
 use clap::{Args, ValueEnum};
 use serde_json::json;
 use std::ffi::{OsStr, OsString};
@@ -85,9 +85,11 @@ pub(crate) async fn push(push: &PushArgs) -> Result<(), Exit> {
     let pushed = request.send().await?;
     let (item, replaced) = (pushed.item.to_string(), pushed.replaced);
     match push.view.output {
-        Output::Json => line(json!({ "queue": push.queue, "item": item, "replaced": replaced })),
-        Output::Table if replaced => line(format!("Replaced the data of item {item}.")),
-        Output::Table => line(format!("Pushed item {item}.")),
+        OutputFormat::Json => {
+            line(json!({ "queue": push.queue, "item": item, "replaced": replaced }))
+        }
+        OutputFormat::Table if replaced => line(format!("Replaced the data of item {item}.")),
+        OutputFormat::Table => line(format!("Pushed item {item}.")),
     }
 }
 

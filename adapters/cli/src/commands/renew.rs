@@ -2,15 +2,16 @@
 //! ends the wait of a claim.
 
 use crate::args::{
-    ADVANCED, GrantProofArgs, Service, Share, Trial, Ttl, ViewArgs, duration, name, part, ttl,
+    ADVANCED, DryRunArgs, GrantProofArgs, ModeArgs, ServiceArgs, Ttl, ViewArgs, duration, name,
+    part, ttl,
 };
 use crate::commands::acquire::{explained, lost_or, not_acquired, proved, with_holders};
 use crate::connect::client::service;
 use crate::output::exit::Exit;
-use crate::output::print::{self, Output, line};
+use crate::output::print::{self, OutputFormat, line};
 use clap::Args;
 use std::time::Duration;
-use tenure_client::{Ask, Client, Key, Part, Parts, Proof, TicketId};
+use tenure_client::{Client, ClientRequest, Key, LockSet, Part, Proof, TicketId};
 use tenure_core::base::limits::PERMITS_MAX;
 
 /// The arguments of `renew`.
@@ -25,21 +26,21 @@ pub(crate) struct RenewArgs {
     #[command(flatten)]
     grant: GrantProofArgs,
     /// New ttl, counted from now. Default: the one that the lock was taken with.
-    #[arg(long, short = 't', value_name = "TIME", value_parser = ttl, conflicts_with = "Share")]
+    #[arg(long, short = 't', value_name = "TIME", value_parser = ttl, conflicts_with = "ModeArgs")]
     ttl: Option<Ttl>,
     /// Number of the last renewal, or 0 if there was none. Required to make the lock expire earlier than it would.
     #[arg(long, value_name = "NUMBER", requires = "ttl", help_heading = ADVANCED)]
     follows: Option<u32>,
     #[command(flatten)]
-    share: Share,
+    share: ModeArgs,
     /// Also change the mode of this lock of the same claim, such as shared:queue/in. May be repeated.
-    #[arg(long, value_name = "MODE:NAME", value_parser = part, requires = "Share", help_heading = ADVANCED)]
+    #[arg(long, value_name = "MODE:NAME", value_parser = part, requires = "ModeArgs", help_heading = ADVANCED)]
     and: Vec<Part>,
     /// Maximum time to wait for other holders. Default: do not wait.
-    #[arg(long, short, value_name = "TIME", value_parser = duration, requires = "Share")]
+    #[arg(long, short, value_name = "TIME", value_parser = duration, requires = "ModeArgs")]
     wait: Option<Duration>,
     #[command(flatten)]
-    trial: Trial,
+    trial: DryRunArgs,
     #[command(flatten)]
     view: ViewArgs,
 }
@@ -54,9 +55,9 @@ pub(crate) struct ResizeArgs {
     #[arg(value_name = "CAPACITY", value_parser = clap::value_parser!(u32).range(1..=i64::from(PERMITS_MAX)))]
     capacity: u32,
     #[command(flatten)]
-    trial: Trial,
+    trial: DryRunArgs,
     #[command(flatten)]
-    service: Service,
+    service: ServiceArgs,
 }
 
 /// The arguments of `cancel`.
@@ -66,9 +67,9 @@ pub(crate) struct CancelArgs {
     #[arg(value_name = "TICKET")]
     ticket: u64,
     #[command(flatten)]
-    trial: Trial,
+    trial: DryRunArgs,
     #[command(flatten)]
-    service: Service,
+    service: ServiceArgs,
 }
 
 pub(crate) async fn renew(renew: &RenewArgs) -> Result<(), Exit> {
@@ -76,7 +77,7 @@ pub(crate) async fn renew(renew: &RenewArgs) -> Result<(), Exit> {
     if let Some(mode) = renew.share.mode() {
         let key = renew.grant.name.clone();
         let parts = [&[Part { key, mode }], &*renew.and].concat();
-        let parts = Parts::new(parts).map_err(Exit::usage)?;
+        let parts = LockSet::new(parts).map_err(Exit::usage)?;
         return convert(renew, &client, proof, parts).await;
     }
     let ttl = match renew.ttl {
@@ -89,7 +90,12 @@ pub(crate) async fn renew(renew: &RenewArgs) -> Result<(), Exit> {
     };
     if renew.trial.explain {
         let ttl_ms = ttl.map(print::millis);
-        return explained(&client, Ask::Renew { proof, ttl_ms }, renew.view.output).await;
+        return explained(
+            &client,
+            ClientRequest::Renew { proof, ttl_ms },
+            renew.view.output,
+        )
+        .await;
     }
     let renewal = client.renew_following(proof, ttl, renew.follows).await;
     let renewal = renewal.map_err(|error| lost_or(&error, with_holders))?;
@@ -102,12 +108,12 @@ async fn convert(
     renew: &RenewArgs,
     client: &Client,
     proof: Proof,
-    parts: Parts,
+    parts: LockSet,
 ) -> Result<(), Exit> {
     let wait = renew.wait.unwrap_or_default();
     let (fence, output) = (proof.fence, renew.view.output);
     if renew.trial.explain {
-        let ask = Ask::Convert(proof.convert(parts, print::millis(wait)));
+        let ask = ClientRequest::Convert(proof.convert(parts, print::millis(wait)));
         return explained(client, ask, output).await;
     }
     let converted = client.convert(proof, parts.clone(), wait).await;
@@ -121,7 +127,12 @@ pub(crate) async fn resize(resize: &ResizeArgs) -> Result<(), Exit> {
     let client = service(&resize.service)?;
     let (key, capacity) = (resize.name.clone(), resize.capacity);
     if resize.trial.explain {
-        return explained(&client, Ask::Resize { key, capacity }, Output::Table).await;
+        return explained(
+            &client,
+            ClientRequest::Resize { key, capacity },
+            OutputFormat::Table,
+        )
+        .await;
     }
     client.resize(key, capacity).await?;
     line(format!("Capacity: {capacity} permits."))
@@ -131,7 +142,12 @@ pub(crate) async fn cancel(cancel: &CancelArgs) -> Result<(), Exit> {
     let client = service(&cancel.service)?;
     let ticket = TicketId::new(cancel.ticket);
     if cancel.trial.explain {
-        return explained(&client, Ask::Cancel { ticket }, Output::Table).await;
+        return explained(
+            &client,
+            ClientRequest::Cancel { ticket },
+            OutputFormat::Table,
+        )
+        .await;
     }
     client.cancel(ticket).await?;
     line("Cancelled.")

@@ -1,8 +1,8 @@
 //! `tenure serve`: runs one server in this process.
 
-use crate::args::{DEFAULT_ENDPOINTS, Serve};
-use crate::commands::serve::dev_cluster::DevServers;
-use crate::connect::saved_login::Login;
+use crate::args::{DEFAULT_ENDPOINTS, ServeArgs};
+use crate::commands::serve::dev_cluster::DevCluster;
+use crate::connect::saved_login::SavedLogin;
 use crate::output::exit::{Code, Exit};
 use crate::output::log;
 use crate::output::print::joined;
@@ -13,7 +13,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tenure_core::base::values::{Address, Invitation};
-use tenure_core::node::output::Halt;
+use tenure_core::node::output::HaltReason;
 use tenure_core::wire::peer::HelloRefusal;
 use tenure_rt::signal::StopSignals;
 use tenure_rt::sync::{Notify, watch};
@@ -22,13 +22,13 @@ use tenure_server::console::{shell_quote, stderr_writer};
 use tenure_server::notify::{Notifier, Reporter};
 use tenure_server::settings::path_in;
 use tenure_server::{
-    BootstrapError, ClusterSource, Counting, HostError, Join, JoinCredential, JoinError, Server,
-    Settings, StartError, Status, TokenKey,
+    BootstrapError, ClusterSource, CounterReader, HostError, Join, JoinCredential, JoinError,
+    Server, Settings, StartError, Status, TokenKey,
 };
 
 pub(crate) mod dev_cluster;
 
-pub(crate) fn run(serve: &Serve) -> Result<(), Exit> {
+pub(crate) fn run(serve: &ServeArgs) -> Result<(), Exit> {
     log::begin(serve.log_format, if serve.dev { "warn" } else { "info" })?;
     // A process that was started as /proc/self/exe is named `exe`.
     if serve.attached && std::fs::write("/proc/self/comm", "tenure").is_err() {
@@ -39,14 +39,14 @@ pub(crate) fn run(serve: &Serve) -> Result<(), Exit> {
     ended
 }
 
-fn run_logged(serve: &Serve) -> Result<(), Exit> {
+fn run_logged(serve: &ServeArgs) -> Result<(), Exit> {
     let webhook = serve.notify.webhook()?;
     if serve.dev && serve.member.is_none() && serve.servers > 1 {
         return dev_cluster::run(serve);
     }
     let (mut settings, mut banner) = settings(serve)?;
     settings.look_every = serve.look_every.unwrap_or(settings.look_every);
-    let parent = serve.attached.then(Parent::attend);
+    let parent = serve.attached.then(ParentProcess::attend);
     settings.webhook = webhook.or(settings.webhook);
     let notifier = Notifier::start()?;
     let added = notifier.add_webhook(&settings);
@@ -69,7 +69,7 @@ const AGAIN_PATIENCE: Duration = Duration::from_secs(5);
 const AGAIN_PAUSE: Duration = Duration::from_millis(20);
 
 /// The settings according to the arguments, and the text to print once the server runs.
-fn settings(serve: &Serve) -> Result<(Settings, Option<String>), Exit> {
+fn settings(serve: &ServeArgs) -> Result<(Settings, Option<String>), Exit> {
     for (flag, path) in [
         ("--config", &serve.config),
         ("--data", &serve.data),
@@ -117,7 +117,7 @@ fn settings(serve: &Serve) -> Result<(Settings, Option<String>), Exit> {
         let what = "add --dev for a development server, or --config FILE for a member of a cluster";
         return Err(Exit::usage(what));
     }
-    let dev = DevServers::of(serve);
+    let dev = DevCluster::of(serve);
     let Some(member) = serve.member else {
         let mut settings = Settings::dev(&dev.data, serve.port);
         settings.tls = serve.tls;
@@ -137,7 +137,7 @@ fn settings(serve: &Serve) -> Result<(Settings, Option<String>), Exit> {
 
 /// The token key from the arguments. Without one, the key that the server made when it founded its
 /// cluster.
-fn token_key(serve: &Serve, data: &Path, origin: &ClusterSource) -> Result<TokenKey, Exit> {
+fn token_key(serve: &ServeArgs, data: &Path, origin: &ClusterSource) -> Result<TokenKey, Exit> {
     match (&serve.token_key, origin) {
         (Some(file), _) => Ok(TokenKey::Shared(file.clone())),
         (None, ClusterSource::Join(join)) if join.needs_key(data, serve.require_keys) => {
@@ -156,7 +156,7 @@ fn token_key(serve: &Serve, data: &Path, origin: &ClusterSource) -> Result<Token
     }
 }
 
-fn origin(serve: &Serve) -> Result<ClusterSource, Exit> {
+fn origin(serve: &ServeArgs) -> Result<ClusterSource, Exit> {
     if serve.bootstrap {
         return Ok(ClusterSource::Bootstrap(None));
     }
@@ -211,10 +211,10 @@ fn founded_without_tls() -> String {
 /// case it continues: it is opened again at once. `patience` is how long its addresses may still be
 /// in use.
 async fn one(
-    serve: &Serve,
+    serve: &ServeArgs,
     settings: &Settings,
     banner: Option<String>,
-    (parent, reporter): (Option<&Parent>, &Reporter),
+    (parent, reporter): (Option<&ParentProcess>, &Reporter),
     patience: Duration,
 ) -> Result<ControlFlow<()>, Exit> {
     log::name(settings.member.node);
@@ -222,7 +222,7 @@ async fn one(
     let mut asked = std::pin::pin!(async {
         select! { biased;
             () = stop.asked() => {}
-            () = Parent::is_gone(parent) => {}
+            () = ParentProcess::is_gone(parent) => {}
         }
         reporter.stops();
     });
@@ -251,8 +251,8 @@ async fn one(
     };
     match ended {
         Ok(()) => Ok(ControlFlow::Break(())),
-        Err(HostError::Halt(Halt::Role { .. })) if was_asked => Ok(ControlFlow::Break(())),
-        Err(HostError::Halt(Halt::Role { epoch })) => {
+        Err(HostError::Halt(HaltReason::Role { .. })) if was_asked => Ok(ControlFlow::Break(())),
+        Err(HostError::Halt(HaltReason::Role { epoch })) => {
             tracing::info!(%epoch, "the role of this server has changed: it restarts itself");
             reporter.starts();
             Ok(ControlFlow::Continue(()))
@@ -279,13 +279,13 @@ async fn start(
 
 /// The parent process, which is at the other end of standard input.
 #[derive(Default)]
-struct Parent {
+struct ParentProcess {
     /// The disk counters, once the disk is open.
-    counting: Mutex<Option<Counting>>,
+    counting: Mutex<Option<CounterReader>>,
     gone: Notify,
 }
 
-impl Parent {
+impl ParentProcess {
     /// Starts to read from the parent process.
     fn attend() -> Arc<Self> {
         let parent = Arc::<Self>::default();
@@ -314,7 +314,7 @@ impl Parent {
 
 fn stopped(error: HostError) -> Exit {
     let code = match &error {
-        HostError::Removed(_) | HostError::Halt(Halt::Removed { .. }) => Code::NotPermitted,
+        HostError::Removed(_) | HostError::Halt(HaltReason::Removed { .. }) => Code::NotPermitted,
         HostError::Superseded(_) => Code::Config,
         HostError::Halt(_) | HostError::Failed(_) | HostError::Disk { .. } => Code::Stopped,
     };
@@ -325,7 +325,7 @@ fn stopped(error: HostError) -> Exit {
 pub(crate) const IN_THE_WAY: &str =
     "stop the other server, or give this one its own --port and --data";
 
-fn not_started(serve: &Serve, error: StartError) -> Exit {
+fn not_started(serve: &ServeArgs, error: StartError) -> Exit {
     let code = match &error {
         StartError::Listen { .. }
         | StartError::DataInUse { .. }
@@ -400,7 +400,7 @@ async fn report(mut status: watch::Receiver<Status>) {
 }
 
 /// The disk counters and the CPU time as a line for the parent process.
-fn counters(counting: &Counting) -> String {
+fn counters(counting: &CounterReader) -> String {
     let counters = counting.read();
     let (syncs, bytes) = (counters.syncs, counters.bytes);
     let micros = counters.sync_time.as_micros();
@@ -439,7 +439,7 @@ pub(crate) fn with_root(data: &Path) -> String {
 pub(crate) fn endpoints(native: &[&String]) -> String {
     let is_usual = |at: &&String| DEFAULT_ENDPOINTS.split(',').any(|usual| usual == *at);
     // With a saved login, commands without `--endpoints` go to its cluster.
-    if native.iter().any(is_usual) && !matches!(Login::saved(), Ok(Some(_))) {
+    if native.iter().any(is_usual) && !matches!(SavedLogin::saved(), Ok(Some(_))) {
         return String::new();
     }
     let all = joined(native, ",");

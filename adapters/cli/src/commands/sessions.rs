@@ -4,7 +4,7 @@ use crate::args::{ViewArgs, prefix, selector};
 use crate::connect::client::{SILENCE, service};
 use crate::connect::http::{self, escaped};
 use crate::output::exit::Exit;
-use crate::output::print::{Output, age, joined, lines, list, lock_word, word};
+use crate::output::print::{OutputFormat, age, joined, lines, list, lock_word, word};
 use crate::output::table::TablePrinter;
 use clap::Args;
 use serde_json::Value;
@@ -29,7 +29,7 @@ pub(crate) struct QueueArgs {
 
 /// The arguments of `sessions`.
 #[derive(Debug, Args)]
-pub(crate) struct Sessions {
+pub(crate) struct SessionsArgs {
     /// Only clients whose name begins with PREFIX.
     #[arg(value_name = "PREFIX", default_value = "", hide_default_value = true)]
     pub(crate) prefix: String,
@@ -40,7 +40,7 @@ pub(crate) struct Sessions {
     pub(crate) view: ViewArgs,
 }
 
-pub(crate) async fn sessions(sessions: &Sessions) -> Result<(), Exit> {
+pub(crate) async fn sessions(sessions: &SessionsArgs) -> Result<(), Exit> {
     let head = ["SESSION", "LEFT", "CLIENT", "LOCKS"];
     let row = |one: &Value| {
         let (id, left) = (word(&one["session"]), age(one["remaining_ms"].as_u64()));
@@ -122,8 +122,8 @@ async fn print_all<const N: usize>(
     loop {
         let page = http::get(&view.service, &path).await?;
         match view.output {
-            Output::Table => table.page(list(&page[what]).iter().map(&row))?,
-            Output::Json => lines(list(&page[what]))?,
+            OutputFormat::Table => table.page(list(&page[what]).iter().map(&row))?,
+            OutputFormat::Json => lines(list(&page[what]))?,
         }
         let Some(cursor) = page["cursor"].as_str() else {
             return Ok(());

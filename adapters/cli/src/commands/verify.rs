@@ -1,12 +1,12 @@
 //! Commands for a storage system. `verify` checks whether a grant is still valid, and `gate` that no
 //! higher fencing token was used.
 
-use crate::args::{Service, ViewArgs, name, number, token};
+use crate::args::{ServiceArgs, ViewArgs, name, number, token};
 use crate::connect::client::service;
 use crate::connect::http::{self, escaped};
 use crate::output::exit::Exit;
 use crate::output::json::text;
-use crate::output::print::{Output, line, word};
+use crate::output::print::{OutputFormat, line, word};
 use clap::Args;
 use serde_json::Value;
 use tenure_client::{Fence, Key};
@@ -46,7 +46,7 @@ pub(crate) struct GateArgs {
     #[arg(long)]
     remove: bool,
     #[command(flatten)]
-    service: Service,
+    service: ServiceArgs,
 }
 
 /// Fails with exit code 1 if the grant does not hold.
@@ -61,10 +61,10 @@ pub(crate) async fn verify(verify: &VerifyArgs) -> Result<(), Exit> {
     form.extend(verify.receipt.then_some(("receipt", "true")));
     let verdict = http::post(&verify.view.service, &path, &form).await?;
     match (verdict["held"] == true, verify.view.output) {
-        (_, Output::Json) => line(&verdict)?,
-        (true, Output::Table) if verify.receipt => line(text(&verdict["receipt"]))?,
-        (true, Output::Table) => line(held(&verdict))?,
-        (false, Output::Table) => {}
+        (_, OutputFormat::Json) => line(&verdict)?,
+        (true, OutputFormat::Table) if verify.receipt => line(text(&verdict["receipt"]))?,
+        (true, OutputFormat::Table) => line(held(&verdict))?,
+        (false, OutputFormat::Table) => {}
     }
     if verdict["held"] == true {
         return Ok(());

@@ -1,13 +1,13 @@
 //! `write`: writes on a lock. `observe`: follows the leader of an election.
 
-use crate::args::{Service, Trial, ViewArgs, name, number, tags};
+use crate::args::{DryRunArgs, ServiceArgs, ViewArgs, name, number, tags};
 use crate::commands::acquire::{explained, outlast};
 use crate::connect::client::service;
 use crate::output::exit::Exit;
-use crate::output::print::{Output, exact, hex, line, text};
+use crate::output::print::{OutputFormat, exact, hex, line, text};
 use clap::Args;
 use serde_json::json;
-use tenure_client::{Ask, Key, Leader, Tags, Version};
+use tenure_client::{ClientRequest, Key, Leader, Tags, Version};
 
 /// The arguments of `write`.
 #[derive(Debug, Args)]
@@ -29,14 +29,14 @@ pub(crate) struct WriteArgs {
     #[arg(long, value_name = "N", value_parser = number)]
     if_version: Option<u64>,
     #[command(flatten)]
-    trial: Trial,
+    trial: DryRunArgs,
     #[command(flatten)]
-    service: Service,
+    service: ServiceArgs,
 }
 
 /// The arguments of `observe`.
 #[derive(Debug, Args)]
-pub(crate) struct Observe {
+pub(crate) struct ObserveArgs {
     /// Name of the lock that the leader holds.
     #[arg(value_name = "NAME", value_parser = name)]
     name: Key,
@@ -55,7 +55,12 @@ pub(crate) async fn write(write: &WriteArgs) -> Result<(), Exit> {
     };
     if write.trial.explain {
         let (write, proof) = (Box::new(wanted), None);
-        return explained(&client, Ask::Write { write, proof }, Output::Table).await;
+        return explained(
+            &client,
+            ClientRequest::Write { write, proof },
+            OutputFormat::Table,
+        )
+        .await;
     }
     match client.write(wanted).await?.get() {
         0 => line("Removed: nothing is written on the lock."),
@@ -63,7 +68,7 @@ pub(crate) async fn write(write: &WriteArgs) -> Result<(), Exit> {
     }
 }
 
-pub(crate) async fn observe(observe: &Observe) -> Result<(), Exit> {
+pub(crate) async fn observe(observe: &ObserveArgs) -> Result<(), Exit> {
     let client = service(&observe.view.service)?;
     let election = client.election_key(observe.name.clone());
     let mut observing = election.observe().await?;
@@ -75,19 +80,19 @@ pub(crate) async fn observe(observe: &Observe) -> Result<(), Exit> {
     }
 }
 
-fn told(leader: Option<&Leader>, output: Output) -> String {
+fn told(leader: Option<&Leader>, output: OutputFormat) -> String {
     let said = leader.and_then(|leader| leader.value.as_deref());
     match (leader, output) {
-        (None, Output::Json) => "null".to_owned(),
-        (None, Output::Table) => "no leader".to_owned(),
-        (Some(leader), Output::Json) => json!({
+        (None, OutputFormat::Json) => "null".to_owned(),
+        (None, OutputFormat::Table) => "no leader".to_owned(),
+        (Some(leader), OutputFormat::Json) => json!({
             "fence": leader.fence.get(),
             "holder": exact(&leader.holder),
             "value": said.and_then(|said| str::from_utf8(said).ok()),
             "value_hex": said.filter(|said| str::from_utf8(said).is_err()).map(hex),
         })
         .to_string(),
-        (Some(leader), Output::Table) => {
+        (Some(leader), OutputFormat::Table) => {
             let (holder, said) = (text(&leader.holder), said.map(text).unwrap_or_default());
             let row = format!("{holder}   fence {}   {said}", leader.fence);
             row.trim_end().to_owned()

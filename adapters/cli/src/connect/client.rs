@@ -1,6 +1,6 @@
 //! Makes the native client of a command from its options.
 
-use crate::args::{Service, root};
+use crate::args::{ServiceArgs, root};
 use crate::connect::credentials;
 use crate::output::exit::Exit;
 use std::io::IsTerminal as _;
@@ -18,7 +18,7 @@ const REFUSALS: Duration = Duration::from_secs(1);
 /// The variable with the W3C trace context of a process, as in the HTTP header of this name.
 pub(crate) const TRACEPARENT: &str = "TRACEPARENT";
 
-impl Service {
+impl ServiceArgs {
     /// Chooses the identity of this process, as which it connects to the servers.
     pub(crate) fn begin(&self) -> Result<(), Exit> {
         credentials::begin(root(self.root.clone()).as_deref(), &self.endpoints)
@@ -31,12 +31,12 @@ impl Service {
 }
 
 /// A client of the service.
-pub(crate) fn service(service: &Service) -> Result<Client, Exit> {
+pub(crate) fn service(service: &ServiceArgs) -> Result<Client, Exit> {
     Ok(Client::connect(options(service, None))?)
 }
 
 /// The options of a client of the service. Its tokens are bound to `key`, if there is one.
-pub(crate) fn options(service: &Service, key: Option<&PrivateKey>) -> Options {
+pub(crate) fn options(service: &ServiceArgs, key: Option<&PrivateKey>) -> Options {
     // The trace of the process that started this one, if it passed one on.
     let said = std::env::var(TRACEPARENT).unwrap_or_default();
     let options = Options::new(service.endpoints())

@@ -69,7 +69,7 @@ pub(crate) struct ReportedStatus {
     /// How long its certificate in `tls.crt` is still valid. None if it need not be renewed yet.
     pub(crate) certificate_remaining_ms: Option<u64>,
     pub(crate) connections_max: u64,
-    pub(crate) faults: Faults,
+    pub(crate) faults: FaultCounts,
 }
 
 impl ReportedStatus {
@@ -86,7 +86,7 @@ impl ReportedStatus {
 /// How often serious faults occurred.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub(crate) struct Faults {
+pub(crate) struct FaultCounts {
     pub(crate) clock: u64,
     pub(crate) lost_data: u64,
     pub(crate) snapshot: u64,

@@ -2,7 +2,7 @@
 //! way.
 
 use crate::args::DEFAULT_ENDPOINTS;
-use crate::connect::saved_login::{Login, NO_API_KEY, cluster_of};
+use crate::connect::saved_login::{NO_API_KEY, SavedLogin, cluster_of};
 use crate::output::exit::{Code, Exit};
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
@@ -15,11 +15,11 @@ use tenure_server::{RootAccess, RootError};
 /// The variable with the API key, or with `@` and the name of a file that contains it.
 const API_KEY: &str = "TENURE_API_KEY";
 
-static ACCESS: OnceLock<Access> = OnceLock::new();
+static ACCESS: OnceLock<Credentials> = OnceLock::new();
 
 /// The cluster, and the identity of this process.
 #[derive(Debug, Default)]
-struct Access {
+struct Credentials {
     dialer: Dialer,
     is_root: bool,
     /// The cluster of the data directory that `--root` names.
@@ -51,15 +51,15 @@ pub(crate) fn begin(root: Option<&Path>, said: &[String]) -> Result<(), Exit> {
 pub(crate) fn begin_invited(invitation: &str) {
     let authority = invitation.get(32..).unwrap_or_default();
     if let Some(dialer) = Dialer::trusting(authority) {
-        drop(ACCESS.set(Access {
+        drop(ACCESS.set(Credentials {
             dialer,
             authorities: vec![authority.to_owned()],
-            ..Access::default()
+            ..Credentials::default()
         }));
     }
 }
 
-fn as_root(root: &Path, said: &[String]) -> Result<Access, Exit> {
+fn as_root(root: &Path, said: &[String]) -> Result<Credentials, Exit> {
     let about = Exit::about(Code::Config, format!("--root {}", root.display()));
     let opened = RootAccess::open(root).and_then(|opened| {
         // The default endpoints may belong to another cluster.
@@ -70,44 +70,45 @@ fn as_root(root: &Path, said: &[String]) -> Result<Access, Exit> {
     });
     let opened = opened.map_err(about)?;
     let members = opened.members.into_iter();
-    Ok(Access {
+    Ok(Credentials {
         endpoints: members.map(|member| member.client).collect(),
         dialer: opened.dialer,
         is_root: true,
         cluster: opened.cluster,
         authorities: opened.authorities,
-        ..Access::default()
+        ..Credentials::default()
     })
 }
 
-fn as_user(said: &[String]) -> Result<Access, Exit> {
+fn as_user(said: &[String]) -> Result<Credentials, Exit> {
     // A value that is not text counts as a wrong key, and not as none.
     let given = std::env::var_os(API_KEY).map(|key| key.to_string_lossy().into_owned());
     let given = given.as_deref().map(bare).filter(|key| !key.is_empty());
     let file = given.and_then(|key| key.strip_prefix('@')).map(Path::new);
-    let saved = Login::saved().map_err(Exit::config)?;
+    let saved = SavedLogin::saved().map_err(Exit::config)?;
     let login = match given {
         Some(key) => {
             let api_key = file.map_or_else(|| Ok(key.to_owned()), api_key_in);
             let api_key = api_key.map_err(Exit::about(Code::Config, API_KEY))?;
             let same = saved.filter(|login| cluster_of(&login.api_key) == cluster_of(&api_key));
             let endpoints = same.map_or_else(Vec::new, |login| login.endpoints);
-            Login { api_key, endpoints }
+            SavedLogin { api_key, endpoints }
         }
         // A server on this machine is probably one of `tenure serve --dev`, which needs no login.
         None => {
             let is_here = |at: &str| Address::parse(at).is_ok_and(|at| at.is_loopback());
-            let is_for = |login: &Login, at: &String| !is_here(at) || login.endpoints.contains(at);
+            let is_for =
+                |login: &SavedLogin, at: &String| !is_here(at) || login.endpoints.contains(at);
             match saved.filter(|login| said.iter().all(|at| is_for(login, at))) {
                 Some(login) => login,
-                None => return Ok(Access::default()),
+                None => return Ok(Credentials::default()),
             }
         }
     };
     let authority = cluster_of(&login.api_key).unwrap_or_default();
     let dialer = Dialer::trusting(authority);
     let dialer = dialer.ok_or_else(|| Exit::config(format!("{API_KEY}: {NO_API_KEY}")))?;
-    Ok(Access {
+    Ok(Credentials {
         dialer,
         is_root: false,
         cluster: None,

@@ -1,7 +1,7 @@
 //! Finds out how a grant ended before it was released.
 
 use crate::output::print;
-use tenure_client::{Claim, Client, EventQuery, Fence, Key, Scope, What};
+use tenure_client::{Claim, Client, EventQuery, Fence, Key, LockEventKind, Scope};
 use tenure_core::base::limits::HISTORY_PAGE_MAX;
 
 /// How the holder lost the grant. `None` if the holder released it, perhaps without getting the
@@ -21,17 +21,17 @@ pub(crate) async fn how(client: &Client, key: Key, fence: Fence) -> Option<Strin
         let cause = event.cause.as_ref().map(print::cause);
         let cause = cause.map_or_else(String::new, |cause| format!(" by {cause}"));
         match event.what {
-            What::Released | What::Replaced => return None,
-            What::Expired => return Some("it expired".to_owned()),
-            What::Forced => return Some(format!("it was taken{cause}")),
-            What::Killed => return Some(format!("its session was ended{cause}")),
-            What::Waits
-            | What::Left
-            | What::Granted
-            | What::Converted
-            | What::Revoked
-            | What::Freed
-            | What::Written => {}
+            LockEventKind::Released | LockEventKind::Replaced => return None,
+            LockEventKind::Expired => return Some("it expired".to_owned()),
+            LockEventKind::Forced => return Some(format!("it was taken{cause}")),
+            LockEventKind::Killed => return Some(format!("its session was ended{cause}")),
+            LockEventKind::Waits
+            | LockEventKind::Left
+            | LockEventKind::Granted
+            | LockEventKind::Converted
+            | LockEventKind::Revoked
+            | LockEventKind::Freed
+            | LockEventKind::Written => {}
         }
     }
     Some("the servers no longer have the reason".to_owned())

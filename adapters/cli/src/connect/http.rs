@@ -1,6 +1,6 @@
 //! HTTP requests of operators, each on its own connection, to a server that answers.
 
-use crate::args::Service;
+use crate::args::ServiceArgs;
 use crate::connect::probe::{self, EndpointAnswer};
 use crate::connect::{client, credentials, saved_login};
 use crate::output::exit::{Code, Exit};
@@ -17,8 +17,8 @@ use tenure_core::base::values::Address;
 use tenure_rt::net::Dialer;
 use tenure_rt::sync::mpsc;
 use tenure_rt::{clock, spawn};
-pub(crate) use tenure_server::client::{Ask, escaped};
 use tenure_server::client::{Download, ask_at, is_answer_lost};
+pub(crate) use tenure_server::client::{HttpRequest, escaped};
 use tenure_server::console::progress::Progress;
 
 /// How long to wait for further servers after the first has answered.
@@ -32,12 +32,12 @@ const STALE_PATIENCE: Duration = Duration::from_secs(4);
 const DOWNLOAD_SILENCE: Duration = Duration::from_secs(60);
 
 /// The path of a resource in the zone.
-pub(crate) fn in_zone(service: &Service, path: &str) -> String {
+pub(crate) fn in_zone(service: &ServiceArgs, path: &str) -> String {
     format!("/v1/zones/{}/{path}", escaped(&service.zone))
 }
 
 /// Sends a request to a server that answers, within the patience of the service.
-pub(crate) async fn ask(service: &Service, ask: &Ask<'_>) -> Result<Value, Exit> {
+pub(crate) async fn ask(service: &ServiceArgs, ask: &Ask<'_>) -> Result<Value, Exit> {
     let until = clock::now().plus(service.patience());
     let addresses = addresses(service).await?;
     let addresses = responsive_first(credentials::dialer(), &addresses, until).await;
@@ -45,20 +45,20 @@ pub(crate) async fn ask(service: &Service, ask: &Ask<'_>) -> Result<Value, Exit>
 }
 
 /// Reads a resource from a server that answers.
-pub(crate) async fn get(service: &Service, path: &str) -> Result<Value, Exit> {
-    ask(service, &Ask::get(path)).await
+pub(crate) async fn get(service: &ServiceArgs, path: &str) -> Result<Value, Exit> {
+    ask(service, &HttpRequest::get(path)).await
 }
 
 /// Posts a form to a server that answers.
 pub(crate) async fn post(
-    service: &Service,
+    service: &ServiceArgs,
     path: &str,
     form: &[(&str, &str)],
 ) -> Result<Value, Exit> {
-    let post = Ask {
+    let post = HttpRequest {
         method: "POST",
         form,
-        ..Ask::get(path)
+        ..HttpRequest::get(path)
     };
     ask(service, &post).await
 }
@@ -73,7 +73,7 @@ pub(crate) async fn get_at(
         credentials::dialer(),
         addresses,
         clock::now().plus(patience),
-        &Ask::get(path),
+        &HttpRequest::get(path),
     )
     .await
 }
@@ -81,30 +81,30 @@ pub(crate) async fn get_at(
 /// Writes a resource into an empty file, from the first server that sends all of it. The inner error
 /// is that of the file.
 pub(crate) async fn download(
-    service: &Service,
+    service: &ServiceArgs,
     path: &str,
     to: &mut File,
 ) -> Result<io::Result<()>, Exit> {
     let until = clock::now().plus(service.patience());
     let addresses = addresses(service).await?;
     let api_key = credentials::api_key();
-    let ask = Ask {
+    let ask = HttpRequest {
         api_key: api_key.as_deref(),
-        ..Ask::get(path)
+        ..HttpRequest::get(path)
     };
     let mut failures = Vec::new();
     for http in responsive_first(credentials::dialer(), &addresses, until).await {
         match download_from(&http, &ask, to).await {
-            Ok(Downloaded::File(written)) => return Ok(written),
-            Ok(Downloaded::Problem(status @ (429 | 500..), body)) => {
+            Ok(DownloadOutcome::File(written)) => return Ok(written),
+            Ok(DownloadOutcome::Problem(status @ (429 | 500..), body)) => {
                 failures.push(format!("{http}: {}", refused(status, &body).message));
             }
-            Ok(Downloaded::Problem(404, _)) => {
+            Ok(DownloadOutcome::Problem(404, _)) => {
                 failures.push(format!(
                     "{http}: this server is too old for the request: upgrade it"
                 ));
             }
-            Ok(Downloaded::Problem(status, body)) => return Err(refused(status, &body)),
+            Ok(DownloadOutcome::Problem(status, body)) => return Err(refused(status, &body)),
             Err(error) => failures.push(format!("{http}: {error}")),
         }
     }
@@ -112,18 +112,18 @@ pub(crate) async fn download(
 }
 
 /// What a server answered to the request for a file.
-enum Downloaded {
+enum DownloadOutcome {
     /// The file, and whether it could be written.
     File(io::Result<()>),
     /// The status and the document of an error.
     Problem(u16, Value),
 }
 
-async fn download_from(http: &str, ask: &Ask<'_>, to: &mut File) -> io::Result<Downloaded> {
+async fn download_from(http: &str, ask: &Ask<'_>, to: &mut File) -> io::Result<DownloadOutcome> {
     let mut answer = in_time(Download::begin(credentials::dialer(), http, ask)).await?;
     if answer.status() != 200 {
         let status = answer.status();
-        return Ok(Downloaded::Problem(
+        return Ok(DownloadOutcome::Problem(
             status,
             in_time(answer.document()).await?,
         ));
@@ -137,7 +137,7 @@ async fn download_from(http: &str, ask: &Ask<'_>, to: &mut File) -> io::Result<D
         written = to.write_all(&piece);
         progress.add(piece.len());
     }
-    Ok(Downloaded::File(written))
+    Ok(DownloadOutcome::File(written))
 }
 
 async fn in_time<T>(step: impl Future<Output = io::Result<T>>) -> io::Result<T> {
@@ -147,11 +147,18 @@ async fn in_time<T>(step: impl Future<Output = io::Result<T>>) -> io::Result<T> 
 
 /// Reads a part of the shared configuration, to print it. An operator with the token key needs it
 /// most when there is no majority, and then gets what one server knows, with a warning.
-pub(crate) async fn read_config(service: &Service, path: &str) -> Result<Value, Exit> {
+pub(crate) async fn read_config(service: &ServiceArgs, path: &str) -> Result<Value, Exit> {
     let until = clock::now().plus(service.patience());
     let addresses = addresses(service).await?;
     let addresses = responsive_first(credentials::dialer(), &addresses, until).await;
-    match ask_first(credentials::dialer(), &addresses, until, &Ask::get(path)).await {
+    match ask_first(
+        credentials::dialer(),
+        &addresses,
+        until,
+        &HttpRequest::get(path),
+    )
+    .await
+    {
         Err(exit) if exit.code == Code::NoService && credentials::is_root() => {
             let known = get_at(&addresses, STALE_PATIENCE, &format!("{path}?stale=true")).await;
             known.inspect(|_| print::warn_of_stale()).map_err(|_| exit)
@@ -162,7 +169,7 @@ pub(crate) async fn read_config(service: &Service, path: &str) -> Result<Value, 
 
 /// The HTTP addresses of the servers: those that a native endpoint reports, and those that follow
 /// from the addresses that the user gave.
-pub(crate) async fn addresses(service: &Service) -> Result<Vec<String>, Exit> {
+pub(crate) async fn addresses(service: &ServiceArgs) -> Result<Vec<String>, Exit> {
     let endpoints = service.endpoints();
     let answers = probe::until_one_answers(&endpoints).await;
     let given = answers.iter().filter(|one| one.is_http);
@@ -207,7 +214,7 @@ pub(crate) fn own_addresses(servers: &Servers) -> Vec<String> {
 
 /// The HTTP addresses that may belong to an endpoint which is not a server's own, such as that of a
 /// load balancer. The servers' own addresses may be unreachable from here.
-pub(crate) fn of_balancer(service: &Service, one: &EndpointAnswer) -> Vec<String> {
+pub(crate) fn of_balancer(service: &ServiceArgs, one: &EndpointAnswer) -> Vec<String> {
     let mut members = one.answer.iter().flat_map(|known| &known.servers);
     let is_own = members.any(|it| it.client == one.endpoint || it.http == one.endpoint);
     let Some(at) = Address::parse(&one.endpoint).ok().filter(|_| !is_own) else {
@@ -236,7 +243,10 @@ pub(crate) async fn responsive_first(
     for http in addresses.iter().cloned() {
         let (sender, dialer) = (sender.clone(), dialer.clone());
         drop(spawn(async move {
-            if ask_at(&dialer, &http, &Ask::get("/healthz")).await.is_ok() {
+            if ask_at(&dialer, &http, &HttpRequest::get("/healthz"))
+                .await
+                .is_ok()
+            {
                 drop(sender.send(http).await);
             }
         }));
@@ -264,7 +274,7 @@ async fn ask_first(
 ) -> Result<Value, Exit> {
     let traceparent = std::env::var(client::TRACEPARENT).ok();
     let api_key = credentials::api_key();
-    let ask = &Ask {
+    let ask = &HttpRequest {
         traceparent: traceparent.as_deref(),
         api_key: api_key.as_deref(),
         ..*ask
@@ -342,7 +352,7 @@ fn refused(status: u16, problem: &Value) -> Exit {
 
 #[cfg(test)]
 mod tests {
-    use super::{Ask, Code, ask_first, responsive_first};
+    use super::{Code, HttpRequest, ask_first, responsive_first};
     use bytes::BytesMut;
     use std::net::{Ipv4Addr, SocketAddr, TcpListener};
     use std::time::Duration;
@@ -366,16 +376,16 @@ mod tests {
     #[test]
     fn a_change_whose_answer_is_lost_goes_to_no_other_server() {
         const SERVED: &str = "HTTP/1.1 200 OK\r\n\r\n{}";
-        let post = |path, expect| Ask {
+        let post = |path, expect| HttpRequest {
             method: "POST",
             expect,
-            ..Ask::get(path)
+            ..HttpRequest::get(path)
         };
         let cases = [
             (post("/v1/users/ci:key", None), Some(Code::NoService)),
             (post("/v1/members/2:drain", Some(7)), None),
             (post("/v1/locks/a:verify", None), None),
-            (Ask::get("/v1/config"), None),
+            (HttpRequest::get("/v1/config"), None),
         ];
         for (ask, expected) in cases {
             let answer = block_on(async move {

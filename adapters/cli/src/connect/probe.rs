@@ -2,7 +2,7 @@
 
 use crate::args::DEFAULT_ENDPOINTS;
 use crate::connect::credentials;
-use crate::connect::saved_login::Login;
+use crate::connect::saved_login::SavedLogin;
 use crate::output::exit::{Code, Exit};
 use crate::output::print::joined;
 use bytes::BytesMut;
@@ -14,7 +14,7 @@ use tenure_core::base::values::{Address, bare};
 use tenure_core::wire::client::{ClientConnection, ServerMessage};
 use tenure_rt::net::{Dialer, Stream};
 use tenure_rt::sync::mpsc;
-use tenure_rt::tls::{User, is_foreign};
+use tenure_rt::tls::{AuthenticatedUser, is_foreign};
 use tenure_rt::{clock, spawn};
 use tenure_server::console::shell_quote;
 
@@ -164,7 +164,7 @@ enum Greeting {
 /// expects TLS.
 async fn greeting(mut stream: Stream) -> Greeting {
     const ALERT: u8 = 21; // RFC 8446, section 5.1
-    let is_plain = stream.caller().user() == User::Local;
+    let is_plain = stream.caller().user() == AuthenticatedUser::Local;
     let asked = async {
         let mut probe = BytesMut::from(&Options::PORT_PROBE[..]);
         stream.write_all(&mut probe).await.ok()?;
@@ -227,7 +227,7 @@ fn why(endpoints: &[String], answers: &[EndpointAnswer]) -> String {
         let endpoints = endpoints.join(", ");
         let has_cluster = endpoints.replace(' ', "") != DEFAULT_ENDPOINTS
             || credentials::is_root()
-            || Login::saved().is_ok_and(|login| login.is_some());
+            || SavedLogin::saved().is_ok_and(|login| login.is_some());
         let advice = match has_cluster {
             true => {
                 "Check that the servers run, and that the addresses are right (--endpoints, TENURE_ENDPOINTS or `tenure login`)"

@@ -9,7 +9,7 @@ pub(crate) const NO_API_KEY: &str = "not an API key: `tenure user add` prints on
 
 /// The saved result of a login.
 #[derive(Debug, Default, Deserialize, Serialize)]
-pub(crate) struct Login {
+pub(crate) struct SavedLogin {
     pub(crate) api_key: String,
     /// The addresses of the servers for native clients.
     pub(crate) endpoints: Vec<String>,
@@ -19,7 +19,7 @@ pub(crate) struct Login {
 #[derive(Deserialize, Serialize)]
 pub(crate) struct LoginFile {
     #[serde(flatten)]
-    pub(crate) login: Login,
+    pub(crate) login: SavedLogin,
     /// The HTTP address at which the user logged in.
     #[serde(default)]
     pub(crate) urls: Vec<String>,
@@ -32,7 +32,7 @@ pub(crate) fn saved_urls(endpoints: &[String]) -> Vec<String> {
     saved.map_or_else(Vec::new, |saved| saved.urls)
 }
 
-impl Login {
+impl SavedLogin {
     /// Reads the saved login, if there is one.
     pub(crate) fn saved() -> Result<Option<Self>, String> {
         Ok(LoginFile::read()?.map(|saved| saved.login))

@@ -4,7 +4,7 @@ use crate::output::print::{age, hex, joined, lock_name, mode, ordinal, shared, t
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use tenure_client::{
-    Blocker, CardView, Fence, HolderView, Key, LockView, Mode, SessionId, Version, WaiterView,
+    Blocker, Fence, HolderView, Key, LockView, MetadataView, Mode, SessionId, Version, WaiterView,
 };
 use tenure_core::base::limits::HOLDERS_SHOWN_MAX;
 use tenure_core::protocol::key::KeyKind;
@@ -112,7 +112,7 @@ fn waiter_line((place, waiter): (u64, &WaiterView)) -> String {
 }
 
 /// The value, labels and taints of a lock, and its gate.
-fn metadata_lines(card: &CardView) -> impl Iterator<Item = String> {
+fn metadata_lines(card: &MetadataView) -> impl Iterator<Item = String> {
     let written = format!("  written   {}", text(&card.value));
     let mut written = written.trim_end().to_owned();
     for (name, tags) in [("labels", &card.labels), ("taints", &card.taints)] {
@@ -173,7 +173,7 @@ pub(crate) fn json(view: &LockView) -> Value {
         });
         shared(value, lost.mode)
     };
-    let card = |card: &CardView| {
+    let card = |card: &MetadataView| {
         json!({
             "version": card.version.to_string(),
             "value": str::from_utf8(&card.value).ok(),

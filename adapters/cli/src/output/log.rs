@@ -55,12 +55,12 @@ pub(crate) fn begin(format: LogFormat, default: &str) -> Result<(), Exit> {
         .with_env_filter(filter)
         // It would report errors by `eprintln!`, which panics if standard error is closed.
         .log_internal_errors(false)
-        .with_writer(|| one_line::OneLine(stderr_writer::StderrWriter));
+        .with_writer(|| one_line::OneLineWriter(stderr_writer::StderrWriter));
     match format {
         LogFormat::Text => log.with_timer(LinePrefix).init(),
         LogFormat::Json => {
             IS_JSON.store(true, Ordering::Relaxed);
-            log.event_format(Json).init();
+            log.event_format(JsonFormatter).init();
         }
     }
     Ok(())
@@ -147,7 +147,7 @@ pub(crate) fn log_exit(exit: &Exit) {
 
 /// A message of this module with one field, as JSON.
 fn own_line(level: Level, message: &str, field: &str, value: u64) -> Result<String, fmt::Error> {
-    let mut line = Line::new(level, module_path!())?;
+    let mut line = JsonLine::new(level, module_path!())?;
     line.message = message.to_owned();
     line.fields.insert(field.to_owned(), value.into());
     line.json()
@@ -169,7 +169,7 @@ impl FormatTime for LinePrefix {
 
 /// An event as a JSON object.
 #[derive(Serialize)]
-struct Line<'a> {
+struct JsonLine<'a> {
     time: String,
     level: String,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -181,9 +181,9 @@ struct Line<'a> {
     fields: Map<String, Value>,
 }
 
-struct Json;
+struct JsonFormatter;
 
-impl<S, N> FormatEvent<S, N> for Json
+impl<S, N> FormatEvent<S, N> for JsonFormatter
 where
     S: Subscriber + for<'a> LookupSpan<'a>,
     N: for<'a> FormatFields<'a> + 'static,
@@ -195,13 +195,13 @@ where
         event: &Event<'_>,
     ) -> fmt::Result {
         let about = event.metadata();
-        let mut line = Line::new(*about.level(), about.target())?;
+        let mut line = JsonLine::new(*about.level(), about.target())?;
         event.record(&mut line);
         writeln!(to, "{}", line.json()?)
     }
 }
 
-impl<'a> Line<'a> {
+impl<'a> JsonLine<'a> {
     /// An event of this moment, as yet without a message and fields.
     fn new(level: Level, target: &'a str) -> Result<Self, fmt::Error> {
         let mut time = String::new();
@@ -225,7 +225,7 @@ impl<'a> Line<'a> {
     }
 }
 
-impl Visit for Line<'_> {
+impl Visit for JsonLine<'_> {
     fn record_debug(&mut self, field: &Field, value: &dyn Debug) {
         let text = format!("{value:?}");
         if field.name() == "message" {

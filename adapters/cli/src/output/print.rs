@@ -10,8 +10,8 @@ use std::fmt::Display;
 use std::io::{ErrorKind, IsTerminal as _, Write as _};
 use std::time::Duration;
 use tenure_client::{
-    Blocker, Cause, Explained, Fence, Forced, Grant, Key, Killed, Mode, Part, Parts, Renewal, Seen,
-    codes,
+    Blocker, Cause, Explained, Fence, Forced, Grant, Key, Killed, LockSet, Mode, Part, Renewal,
+    Seen, codes,
 };
 use tenure_core::base::limits::BLOCKERS_SHOWN_MAX;
 use tenure_core::base::token::TokenText;
@@ -22,9 +22,9 @@ const BROKEN_PIPE: i32 = 141;
 
 /// Prints a grant with its token. In a pipe, standard output gets only the token, and standard
 /// error the rest.
-pub(crate) fn grant(grant: &Grant, token: &TokenText, output: Output) -> Result<(), Exit> {
+pub(crate) fn grant(grant: &Grant, token: &TokenText, output: OutputFormat) -> Result<(), Exit> {
     let (fence, ttl, name) = (grant.fence, grant.remaining_ms, grant.key());
-    if output == Output::Json {
+    if output == OutputFormat::Json {
         return line(json!({
             "lock": name.to_string(),
             "token": token.to_string(),
@@ -47,12 +47,12 @@ pub(crate) fn grant(grant: &Grant, token: &TokenText, output: Output) -> Result<
 }
 
 /// The locks of a claim besides the first one, which names it.
-fn others(parts: &Parts) -> impl Iterator<Item = String> {
+fn others(parts: &LockSet) -> impl Iterator<Item = String> {
     let others = parts.iter().skip(1);
     others.map(|part| format!("  and     {}   {}", lock_name(&part.key), mode(part.mode)))
 }
 
-fn parts_json(parts: &Parts) -> Vec<Value> {
+fn parts_json(parts: &LockSet) -> Vec<Value> {
     let part = |part: &Part| shared(json!({ "lock": part.key.to_string() }), part.mode);
     parts.iter().map(part).collect()
 }
@@ -68,10 +68,10 @@ pub(crate) fn shared(mut value: Value, mode: Mode) -> Value {
 }
 
 /// Prints a renewed lease.
-pub(crate) fn renewed(name: &Key, renewal: &Renewal, output: Output) -> Result<(), Exit> {
+pub(crate) fn renewed(name: &Key, renewal: &Renewal, output: OutputFormat) -> Result<(), Exit> {
     let (renewed, remaining_ms) = (renewal.renewed, renewal.remaining.map(millis));
     let (ttl_ms, revoked_ms) = (millis(renewed.ttl), renewed.revoked.map(millis));
-    if output == Output::Json {
+    if output == OutputFormat::Json {
         return line(json!({
             "lock": name.to_string(),
             "ttl_ms": ttl_ms,
@@ -92,9 +92,9 @@ pub(crate) fn renewed(name: &Key, renewal: &Renewal, output: Output) -> Result<(
 }
 
 /// Prints a grant after its modes were changed.
-pub(crate) fn converted(parts: &Parts, fence: Fence, output: Output) -> Result<(), Exit> {
+pub(crate) fn converted(parts: &LockSet, fence: Fence, output: OutputFormat) -> Result<(), Exit> {
     let first = parts.first();
-    if output == Output::Json {
+    if output == OutputFormat::Json {
         return line(json!({
             "lock": first.key.to_string(),
             "fence": fence.get(),
@@ -126,7 +126,7 @@ pub(crate) fn warn_of_stale() {
 pub(crate) fn explained(
     explained: &Explained,
     limits: Option<Value>,
-    output: Output,
+    output: OutputFormat,
 ) -> Result<(), Exit> {
     let (would, position, no, by) = match explained {
         Explained::Get(_) => ("get", None, None, &[][..]),
@@ -134,7 +134,7 @@ pub(crate) fn explained(
         Explained::Do { ends } => ("do", None, None, &**ends),
         Explained::Fail(no) => ("fail", None, Some(no), &*no.by),
     };
-    if output == Output::Json {
+    if output == OutputFormat::Json {
         let mut json = json!({
             "would": would,
             "position": position,
@@ -151,7 +151,7 @@ pub(crate) fn explained(
         let why = format!("it would be refused: {}{}", no.text, holders(by));
         return Err(Exit::refused(why));
     }
-    if output == Output::Json {
+    if output == OutputFormat::Json {
         return Ok(());
     }
     line(match explained {
@@ -187,11 +187,11 @@ pub(crate) fn forced(
     others: &[Key],
     forced: &Forced,
     after_ms: Option<u64>,
-    output: Output,
+    output: OutputFormat,
 ) -> Result<(), Exit> {
     let (holder, fence) = (text(&forced.holder), forced.fence);
     let remaining_ms = forced.remaining.map(millis);
-    if output == Output::Json {
+    if output == OutputFormat::Json {
         return line(json!({
             "lock": name.to_string(),
             "fence": fence.get(),
@@ -224,10 +224,10 @@ pub(crate) fn forced(
 }
 
 /// Prints a session that was ended.
-pub(crate) fn killed(killed: &Killed, output: Output) -> Result<(), Exit> {
+pub(crate) fn killed(killed: &Killed, output: OutputFormat) -> Result<(), Exit> {
     let (session, client) = (killed.session.to_hex(), text(&killed.identifier));
     let remaining_ms = millis(killed.remaining);
-    if output == Output::Json {
+    if output == OutputFormat::Json {
         return line(json!({
             "session": session,
             "hard": true,
@@ -385,7 +385,7 @@ pub(crate) fn holders(by: &[Blocker]) -> String {
 
 /// How to print.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
-pub(crate) enum Output {
+pub(crate) enum OutputFormat {
     Table,
     Json,
 }

@@ -97,9 +97,8 @@ pub(crate) fn cut(text: &str, width: usize) -> String {
     if width == 0 { kept } else { kept + "…" }
 }
 
-/// The colour of a text.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Tone {
+pub(crate) enum TextColor {
     Plain,
     Good,
     Warning,
@@ -108,18 +107,18 @@ pub(crate) enum Tone {
 }
 
 /// Colours a text if standard output is a terminal and `NO_COLOR` is not set.
-pub(crate) fn paint(text: &str, tone: Tone) -> String {
+pub(crate) fn paint(text: &str, tone: TextColor) -> String {
     let is_plain = std::env::var_os("NO_COLOR").is_some_and(|said| !said.is_empty());
     if is_plain || !std::io::stdout().is_terminal() {
         return text.to_owned();
     }
     // The dark colours are also readable on a white background.
     let painted = match tone {
-        Tone::Plain => return text.to_owned(),
-        Tone::Good => text.dark_green(),
-        Tone::Warning => text.dark_yellow(),
-        Tone::Bad => text.dark_red().bold(),
-        Tone::Head => text.bold(),
+        TextColor::Plain => return text.to_owned(),
+        TextColor::Good => text.dark_green(),
+        TextColor::Warning => text.dark_yellow(),
+        TextColor::Bad => text.dark_red().bold(),
+        TextColor::Head => text.bold(),
     };
     painted.to_string()
 }

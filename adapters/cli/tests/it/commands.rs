@@ -1,6 +1,6 @@
 //! The commands that use the service.
 
-use crate::runner::{Running, assert_fails, free_ports, output, signal, tenure};
+use crate::runner::{RunningProcess, assert_fails, free_ports, output, signal, tenure};
 use std::fs;
 use std::io::{BufRead, BufReader};
 use std::path::Path;
@@ -10,7 +10,7 @@ use tempfile::TempDir;
 
 /// A server and its addresses.
 pub(crate) struct Service {
-    pub(crate) server: Running,
+    pub(crate) server: RunningProcess,
     pub(crate) endpoint: String,
     /// The port for HTTP.
     port: u16,
@@ -29,10 +29,11 @@ impl Service {
         }
     }
 
-    fn serve(folder: &TempDir, port: u16) -> Running {
+    fn serve(folder: &TempDir, port: u16) -> RunningProcess {
         let data = folder.path().join("data");
         let (data, base) = (data.to_str().expect("it is text"), port.to_string());
-        let mut server = Running::start(&["serve", "--dev", "--data", data, "--port", &base]);
+        let mut server =
+            RunningProcess::start(&["serve", "--dev", "--data", data, "--port", &base]);
         server.line_with("one development server");
         server
     }
@@ -337,7 +338,7 @@ fn a_leader_transfer_names_the_leader() {
         "--port",
         &base,
     ];
-    let mut server = Running::start(&words);
+    let mut server = RunningProcess::start(&words);
     server.line_with("leads");
     let service = Service {
         server,

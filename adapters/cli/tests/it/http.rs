@@ -1,6 +1,6 @@
 //! The HTTP interface of the running program, with a plain socket.
 
-use crate::runner::{Running, assert_fails, free_ports, output};
+use crate::runner::{RunningProcess, assert_fails, free_ports, output};
 use std::io::{Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::time::Duration;
@@ -34,7 +34,7 @@ fn the_command_that_the_server_prints_takes_a_lock() {
     let data = folder.path().join("data");
     let data = data.to_str().expect("the folder's name is text");
     let port = free_ports().to_string();
-    let mut server = Running::start(&["serve", "--dev", "--data", data, "--port", &port]);
+    let mut server = RunningProcess::start(&["serve", "--dev", "--data", data, "--port", &port]);
     let (address, path) = curl(&server.line_with("Take a lock:  curl -X POST"));
     let answer = exchange(&address, &format!("POST {path}"));
     assert!(answer.starts_with("HTTP/1.1 200 OK\r\n"), "{answer}");
@@ -82,7 +82,7 @@ fn a_caller_that_waits_at_a_follower_gets_the_lock_after_the_leader_was_killed()
     let port = free_ports();
     let words = port.to_string();
     let three = ["serve", "--dev", "--servers", "3", "--data", data];
-    let mut servers = Running::start(&[&three[..], &["--port", &words]].concat());
+    let mut servers = RunningProcess::start(&[&three[..], &["--port", &words]].concat());
     let line = servers.line_with("leads. To see a failover");
     let word = |after: &str| {
         let rest = line.split(after).nth(1).expect("the word is there");

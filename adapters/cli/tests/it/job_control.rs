@@ -4,7 +4,7 @@
 use crate::commands::{Service, is_alive, read, token_of, wait_until};
 use crate::limits::words;
 use crate::process_tree::{helper_of, is_suspended};
-use crate::runner::{Running, assert_fails, signal, signal_group};
+use crate::runner::{RunningProcess, assert_fails, signal, signal_group};
 use crate::terminal::Terminal;
 use std::fs;
 use std::os::unix::process::CommandExt as _;
@@ -56,7 +56,7 @@ fn a_job_that_continues_is_not_suspended_again() {
     let script = "trap '' TSTP; sleep 600 & trap 'echo TSTP' TSTP; trap 'echo WINCH' WINCH; \
                   echo began; until wait; do :; done";
     let mut command = service.command(&["lock", "job", "--", "sh", "-c", script]);
-    let mut job = Running::run(command.process_group(0));
+    let mut job = RunningProcess::run(command.process_group(0));
     job.line_with("began");
     let wrapper = job.child.id();
     let supervisor = helper_of(wrapper, "tenure-supervisor").expect("it runs");
@@ -241,7 +241,7 @@ fn a_suspended_waiter_lets_others_pass_and_waits_again_when_it_continues() {
     for name in ["-TSTP", "-STOP"] {
         let token = token_of(&service.line("acquire job --ttl 10m -o json"));
         let mut command = service.command(&words("lock job --ttl 10m -- echo ran"));
-        let mut waiter = Running::run(command.process_group(0));
+        let mut waiter = RunningProcess::run(command.process_group(0));
         wait_until("it waits", || waiters() == 1);
         signal(name, waiter.child.id());
         wait_until("it is suspended", || is_suspended(waiter.child.id()));
@@ -274,7 +274,7 @@ fn ctrl_z_does_not_suspend_a_waiter_on_a_terminal_without_a_shell() {
 fn a_suspended_worker_leaves_items_to_others() {
     let service = Service::start();
     let mut command = service.command(&words("work jobs --ttl 10m -- sh -c"));
-    let mut worker = Running::run(command.arg("echo got $(cat)").process_group(0));
+    let mut worker = RunningProcess::run(command.arg("echo got $(cat)").process_group(0));
     service.line("push jobs --delay 1h");
     for name in ["-TSTP", "-STOP"] {
         wait_until("it waits", || service.values("items")[0]["workers"] == 1);

@@ -1,7 +1,7 @@
 //! Replacing a server, and the advice that leads to a cluster.
 
 use crate::commands::wait_until;
-use crate::runner::{Running, free_ports, signal};
+use crate::runner::{RunningProcess, free_ports, signal};
 use crate::suggested_commands::{
     ROOT, SecureServer, fails, printed, run, shell, succeeds, suggested,
 };
@@ -23,8 +23,8 @@ fn three() -> (Members, usize, String) {
     (members, leader % 3 + 1, flag)
 }
 
-fn serve(folder: &Path, line: &str) -> Running {
-    Running::run(shell(folder, &format!("exec {line}")).stderr(Stdio::piped()))
+fn serve(folder: &Path, line: &str) -> RunningProcess {
+    RunningProcess::run(shell(folder, &format!("exec {line}")).stderr(Stdio::piped()))
 }
 
 /// Addresses at which no server listens.

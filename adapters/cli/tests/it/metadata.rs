@@ -67,7 +67,8 @@ fn of_shared_holders_the_one_that_wrote_the_value_leads() {
     let service = Service::start();
     service.line("acquire leader --shared --holder web-1 --value 10.0.0.1");
     service.line("acquire leader --shared --holder web-2 --value 10.0.0.2");
-    let mut observe = crate::runner::Running::run(&mut service.command(&["observe", "leader"]));
+    let mut observe =
+        crate::runner::RunningProcess::run(&mut service.command(&["observe", "leader"]));
     let leader = observe.line_with("fence");
     assert!(
         leader.starts_with("web-2 ") && leader.ends_with(" 10.0.0.2"),

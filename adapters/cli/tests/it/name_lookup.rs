@@ -1,7 +1,7 @@
 //! Servers and commands with name servers that are slow, or do not answer.
 
 use crate::commands::wait_until;
-use crate::runner::{Running, free_ports, output, tenure};
+use crate::runner::{RunningProcess, free_ports, output, tenure};
 use std::fs;
 use std::process::Command;
 use tempfile::TempDir;
@@ -27,12 +27,12 @@ int getaddrinfo(const char *name, const char *port, const struct addrinfo *hints
 "#;
 
 /// The files of two servers that know each other by name.
-struct Site {
+struct NamedServers {
     folder: TempDir,
     port: u16,
 }
 
-impl Site {
+impl NamedServers {
     fn new() -> Self {
         let (folder, port) = (tempfile::tempdir().expect("there is room"), free_ports());
         let site = Self { folder, port };
@@ -79,8 +79,8 @@ impl Site {
 
 #[test]
 fn servers_and_commands_connect_although_look_ups_are_slow() {
-    let site = Site::new();
-    let _servers = [1, 2].map(|id| Running::run(&mut site.server(id)));
+    let site = NamedServers::new();
+    let _servers = [1, 2].map(|id| RunningProcess::run(&mut site.server(id)));
     // One command uses the native protocol, and one HTTP.
     for args in [&["acquire", "job"], &["member", "ls"]] {
         let mut command = site.command(args);
@@ -92,9 +92,9 @@ fn servers_and_commands_connect_although_look_ups_are_slow() {
 
 #[test]
 fn a_look_up_without_an_answer_delays_no_exit() {
-    let site = Site::new();
+    let site = NamedServers::new();
     let asked = site.file("asked");
-    let mut server = Running::run(site.server(1).env("NO_ANSWER", &asked));
+    let mut server = RunningProcess::run(site.server(1).env("NO_ANSWER", &asked));
     wait_until("it looks up its peer", || {
         fs::exists(&asked).is_ok_and(|it| it)
     });

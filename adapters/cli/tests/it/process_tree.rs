@@ -3,7 +3,7 @@
 
 use crate::commands::{Service, is_alive, read};
 use crate::limits::words;
-use crate::runner::{Running, signal, signal_group};
+use crate::runner::{RunningProcess, signal, signal_group};
 use std::fs;
 use std::io::Write as _;
 use std::os::unix::process::CommandExt as _;
@@ -60,7 +60,7 @@ impl Ending {
     ];
 
     /// Ends the command of a wrapper that holds `job`, and checks the wrapper's exit status.
-    fn apply(self, service: &Service, wrapper: &mut Running) {
+    fn apply(self, service: &Service, wrapper: &mut RunningProcess) {
         let pid = wrapper.child.id();
         match self {
             Self::ForceUnlock => force_unlock(service, "job"),
@@ -108,7 +108,7 @@ fn every_ending_kills_all_descendants_and_no_others_and_frees_nested_locks() {
            exec "$TENURE" lock job -q --ttl 10m --stop-timeout 50ms -- sh {job} </dev/null"#
     );
     for ending in Ending::ALL {
-        let mut wrapper = Running::run(shell(&service, &script).stdin(Stdio::piped()));
+        let mut wrapper = RunningProcess::run(shell(&service, &script).stdin(Stdio::piped()));
         let mut other_child = wrapper.child.stdin.take().expect("it is piped");
         let pids = [(); 4].map(|()| wrapper.line_with("began").replace("began ", ""));
         ending.apply(&service, &mut wrapper);
@@ -146,7 +146,7 @@ fn a_filter_for_the_output_gets_all_of_it() {
 fn a_worker_goes_on_after_its_supervisor_was_killed() {
     let service = Service::start();
     let mut command = service.command(&words("work jobs -- sh -c"));
-    let mut worker = Running::run(command.arg("echo attempt $ITEM_ATTEMPT; exec sleep 600"));
+    let mut worker = RunningProcess::run(command.arg("echo attempt $ITEM_ATTEMPT; exec sleep 600"));
     service.line("push jobs");
     worker.line_with("attempt 1");
     let supervisor = helper_of(worker.child.id(), "tenure-supervisor");
@@ -167,7 +167,7 @@ fn a_program_under_a_shell_gets_one_sigterm_and_the_stop_timeout() {
     let start = |timeout: &str| {
         let lock = format!(r#""$TENURE" lock job --stop-timeout {timeout}"#);
         let script = format!("exec {lock} -- sh -c 'sh {job} 2>&-; true' 2>&1");
-        let mut wrapper = Running::run(&mut shell(&service, &script));
+        let mut wrapper = RunningProcess::run(&mut shell(&service, &script));
         wrapper.line_with("began");
         wrapper
     };
@@ -214,7 +214,7 @@ fn a_lost_lock_ends_the_command_in_a_pid_namespace_without_its_own_proc() {
     fs::write(&job, format!("sh -c '{sleeper}' & {sleeper}")).expect("there is room");
     let steps = format!(r#""$TENURE" lock job -- sh {job}; echo ended with $?; exec sleep 600"#);
     let script = format!("exec {unshare} sh -c '{steps}'");
-    let mut namespace = Running::run(&mut shell(&service, &script));
+    let mut namespace = RunningProcess::run(&mut shell(&service, &script));
     let pids = [(); 2].map(|()| namespace.line_with("began").replace("began ", ""));
     force_unlock(&service, "job");
     namespace.line_with("ended with 74");
@@ -262,7 +262,7 @@ fn a_process_that_proc_hides_is_ended_too() {
 fn the_helpers_have_names_of_their_own() {
     let service = Service::start();
     let mut command = service.command(&words("lock a -- sh -c"));
-    let mut wrapper = Running::run(command.arg("echo began; exec sleep 600"));
+    let mut wrapper = RunningProcess::run(command.arg("echo began; exec sleep 600"));
     wrapper.line_with("began");
     for role in ["keeper", "supervisor"] {
         let helper = helper_of(wrapper.child.id(), &format!("tenure-{role}"));

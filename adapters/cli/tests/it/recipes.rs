@@ -5,7 +5,7 @@ mod site;
 use crate::webhook_receiver::{head, header};
 use rustix::process::Signal;
 use serde_json::Value;
-use site::{PAGE, SHORT, Site, WAITS, blocks, with};
+use site::{PAGE, RecipeRunner, SHORT, WAITS, blocks, with};
 use std::io::{self, BufReader, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::sync::mpsc::channel;
@@ -21,7 +21,7 @@ fn the_page_has_only_the_recipes_that_are_tested() {
 fn a_short_cron_job_runs_once_a_turn_although_clocks_differ() {
     let [recipe] = blocks("A cron job on one machine only");
     let recipe = &with(recipe, "0 3 * * * /usr/local/bin/", "");
-    let mut site = Site::new("report.sh", SHORT);
+    let mut site = RecipeRunner::new("report.sh", SHORT);
     // The turn of yesterday ends by itself.
     site.start("old", &with(recipe, "10m", "500ms")).ends(0);
     let is_free = || site.show("cron/report")["holders"][0].is_null();
@@ -51,7 +51,7 @@ echo $?"
 #[test]
 fn a_lock_on_a_folder_excludes_only_work_inside_it() {
     let [file, folder, reader] = blocks("A folder tree");
-    let site = Site::new("job.sh", WAITS);
+    let site = RecipeRunner::new("job.sh", WAITS);
     let _file = site.start("x", file);
     let _beside = site.start("y", &with(file, "data/a/x", "data/a/y"));
     let _other_folder = site.start("b", &with(folder, "data/a", "data/b"));
@@ -70,7 +70,7 @@ fn a_lock_on_a_folder_excludes_only_work_inside_it() {
 #[test]
 fn a_semaphore_runs_three_jobs_and_then_the_next() {
     let [recipe] = blocks("A semaphore");
-    let site = Site::new("transcode.sh", WAITS);
+    let site = RecipeRunner::new("transcode.sh", WAITS);
     let _first = ["a", "b", "c"].map(|who| site.start(who, recipe));
     site.until_started(3);
     let _fourth = site.start("d", recipe);
@@ -87,7 +87,7 @@ fn a_semaphore_runs_three_jobs_and_then_the_next() {
 #[test]
 fn one_candidate_leads_and_the_next_follows_it() {
     let [candidate, observer] = blocks("Leader election");
-    let site = Site::new("scheduler.sh", WAITS);
+    let site = RecipeRunner::new("scheduler.sh", WAITS);
     let candidate = format!("ADDRESS=$WHO:8080\n{candidate}");
     let _first = site.start("a", &candidate);
     site.until_started(1);
@@ -108,7 +108,7 @@ fn one_candidate_leads_and_the_next_follows_it() {
 #[test]
 fn no_worker_starts_before_the_last_one_has_come() {
     let [starter, worker] = blocks("A starting gun");
-    let site = Site::new("load.sh", WAITS);
+    let site = RecipeRunner::new("load.sh", WAITS);
     let starter = site.start("starter", starter);
     site.until_held("load-test/go");
     let _early = ["a", "b", "c"].map(|who| site.start(who, worker));
@@ -123,7 +123,7 @@ fn no_worker_starts_before_the_last_one_has_come() {
 #[test]
 fn a_call_above_the_rate_waits_until_a_permit_returns() {
     let [recipe] = blocks("A rate limit");
-    let site = Site::new("send.sh", SHORT);
+    let site = RecipeRunner::new("send.sh", SHORT);
     let recipe = with(recipe, "1/100", "1/3");
     let began = Instant::now();
     site.start("a", &with(&recipe, "1m", "2s")).ends(0);
@@ -139,7 +139,7 @@ fn a_call_above_the_rate_waits_until_a_permit_returns() {
 fn one_instance_migrates_and_a_failure_keeps_the_others_out() {
     let [recipe] = blocks("A database migration");
     let migrate = format!("[ -e schema ] && exit\n({WAITS}) && touch schema");
-    let site = Site::new("migrate.sh", &migrate);
+    let site = RecipeRunner::new("migrate.sh", &migrate);
     site.end("failing", 3);
     site.start("failing", recipe).ends(3);
     site.start("next", &with(recipe, "15m", "200ms")).ends(124);
@@ -163,7 +163,7 @@ fn one_instance_migrates_and_a_failure_keeps_the_others_out() {
 fn a_cancelled_run_of_terraform_keeps_the_lock_until_it_has_saved_its_state() {
     let [recipe] = blocks("Terraform");
     let terraform = format!("trap 'echo $WHO-saves >>started' TERM\n{WAITS}");
-    let site = Site::new("terraform", &terraform);
+    let site = RecipeRunner::new("terraform", &terraform);
     let first = site.start("a", &format!("exec {recipe}"));
     site.until_started(1);
     let second = site.start("b", recipe);
@@ -182,7 +182,7 @@ fn a_cancelled_run_of_terraform_keeps_the_lock_until_it_has_saved_its_state() {
 fn ci_jobs_deploy_one_at_a_time_and_a_cancelled_one_releases() {
     let [job] = blocks("A CI job");
     let script = job.lines().find_map(|line| line.trim().strip_prefix("- "));
-    let site = Site::new("deploy.sh", WAITS);
+    let site = RecipeRunner::new("deploy.sh", WAITS);
     let (key, script) = (site.api_key(), script.expect("it has a script"));
     let group = "long-name".repeat(20);
     let job = format!("{key}CI_JOB_URL=https://ci.example/{group}/jobs/$WHO\n{script}");
@@ -200,7 +200,7 @@ fn ci_jobs_deploy_one_at_a_time_and_a_cancelled_one_releases() {
 #[test]
 fn a_claim_that_a_proxy_ends_keeps_its_position() {
     let [recipe] = blocks("Behind nginx");
-    let site = Site::new("deploy.sh", SHORT);
+    let site = RecipeRunner::new("deploy.sh", SHORT);
     let proxy = TcpListener::bind("127.0.0.1:0").expect("a port is free");
     let url = format!("http://{}", proxy.local_addr().expect("it listens"));
     let (tell, clients) = channel();

@@ -33,12 +33,12 @@ pub(crate) fn assert_fails(output: &Output, code: i32, parts: &[&str]) {
 }
 
 /// A process that is killed at the end of its test.
-pub(crate) struct Running {
+pub(crate) struct RunningProcess {
     pub(crate) child: Child,
     lines: Receiver<String>,
 }
 
-impl Running {
+impl RunningProcess {
     pub(crate) fn start(words: &[&str]) -> Self {
         Self::run(tenure(words).stderr(Stdio::piped()))
     }
@@ -92,7 +92,7 @@ impl Running {
     }
 }
 
-impl Drop for Running {
+impl Drop for RunningProcess {
     fn drop(&mut self) {
         // The process is already gone if the test succeeded.
         if self.child.kill().is_ok() {

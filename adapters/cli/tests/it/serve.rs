@@ -1,7 +1,7 @@
 //! `tenure serve`: it starts, reports errors, and a cluster of three survives the loss of one
 //! server.
 
-use crate::runner::{Running, assert_fails, free_ports, output, signal, tenure};
+use crate::runner::{RunningProcess, assert_fails, free_ports, output, signal, tenure};
 use rustix::process::Signal;
 use std::fs;
 use std::net::TcpListener;
@@ -25,7 +25,7 @@ fn one_server_starts_without_any_configuration_and_stops_when_asked() {
     let (data, port) = (folder.path().join("data"), free_ports().to_string());
     let began = Instant::now();
     let words = ["serve", "--dev", "--data", text(&data), "--port", &port];
-    let mut server = Running::start(&words);
+    let mut server = RunningProcess::start(&words);
     let line = server.line_with("one development server");
     assert!(line.contains("Loopback only, no TLS"), "{line}");
     server.line_with("native 127.0.0.1:");
@@ -43,7 +43,7 @@ fn one_server_starts_without_any_configuration_and_stops_when_asked() {
     assert_fails(&three, 71, &["in use", "stop the other server"]);
     assert!(three.stdout.is_empty(), "there is no banner");
     assert!(server.stop(), "it ends well");
-    let mut again = Running::start(&words);
+    let mut again = RunningProcess::start(&words);
     again.line_with("one development server");
     assert!(again.stop());
 }
@@ -57,7 +57,7 @@ fn a_server_whose_log_can_not_be_written_serves_and_ends_well() {
     let full = fs::File::options().write(true).open("/dev/full");
     let mut command = tenure(&words);
     command.arg(port.to_string()).env("TENURE_LOG", "trace");
-    let mut server = Running::run(command.stderr(full.expect("Linux has it")));
+    let mut server = RunningProcess::run(command.stderr(full.expect("Linux has it")));
     server.line_with("native 127.0.0.1:");
     let endpoint = format!("127.0.0.1:{}", port + 1);
     let taken = output(&["acquire", "a", "--endpoints", &endpoint]);
@@ -122,7 +122,7 @@ fn a_data_directory_of_another_server_is_refused() {
         fs::write(&file, config).expect("there is room");
     };
     write("shop");
-    let mut server = Running::start(&["serve", "--config", text(&file), "--bootstrap"]);
+    let mut server = RunningProcess::start(&["serve", "--config", text(&file), "--bootstrap"]);
     while !data.join("data/superblock").exists() {
         std::thread::yield_now();
         assert!(matches!(server.child.try_wait(), Ok(None)), "it runs");
@@ -147,7 +147,7 @@ fn three_servers_survive_the_death_of_their_leader() {
         "--port",
         &port,
     ];
-    let mut servers = Running::start(&words);
+    let mut servers = RunningProcess::start(&words);
     let first = servers.line_with("leads. To see a failover");
     let (member, pid) = (
         number_after(&first, "Server "),
@@ -170,7 +170,7 @@ fn three_servers_survive_the_death_of_their_leader() {
 
     // It returns as a member under the new leader.
     let again = [&words[..], &["--member", member]].concat();
-    let mut back = Running::start(&again);
+    let mut back = RunningProcess::start(&again);
     back.line_with(&format!("server {member} of 3"));
     assert!(back.stop(), "it ran until it was asked to stop");
     assert!(servers.stop());

@@ -1,7 +1,7 @@
 //! Signals that do not ask a server to stop.
 
 use crate::commands::{is_alive, read, wait_until};
-use crate::runner::{Running, free_ports, output, signal};
+use crate::runner::{RunningProcess, free_ports, output, signal};
 use crate::terminal::Terminal;
 use std::fs::{self, File};
 use std::process::Command;
@@ -19,7 +19,7 @@ fn sighup_reloads_certificates_and_the_signals_of_hooks_end_no_server() {
     fs::create_dir(path("tls")).expect("there is room");
     let mut serve = crate::runner::tenure(&["serve", "--bootstrap", "--look-every", "1h"]);
     serve.args(["--config", &config]);
-    let server = Running::run(serve.stderr(File::create(&log).expect("there is room")));
+    let server = RunningProcess::run(serve.stderr(File::create(&log).expect("there is room")));
     let serves = || output(&["ls", "--root", &config]).status.success();
     wait_until("it serves", serves);
     for name in ["-USR1", "-USR2", "-XFSZ", "-PIPE", "-HUP"] {

@@ -3,7 +3,7 @@
 //! The servers are named only by flags, and their folder has a space in its name.
 
 use crate::commands::wait_until;
-use crate::runner::{Running, free_ports, tenure};
+use crate::runner::{RunningProcess, free_ports, tenure};
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
@@ -72,7 +72,7 @@ fn follow_doctor(folder: &Path, flags: &str, problem: &str, start: &str) -> Stri
 
 /// A server that requires API keys.
 pub(crate) struct SecureServer {
-    _server: Running,
+    _server: RunningProcess,
     pub(crate) folder: tempfile::TempDir,
     /// The port for HTTP.
     pub(crate) port: u16,
@@ -85,7 +85,7 @@ impl SecureServer {
         let (folder, port) = (tempfile::tempdir().expect("there is room"), free_ports());
         let mut command = tenure(&["serve", "--dev", "--tls", "--data", "my data"]);
         command.args(["--port", &port.to_string()]);
-        let mut server = Running::run(command.current_dir(&folder).stderr(Stdio::piped()));
+        let mut server = RunningProcess::run(command.current_dir(&folder).stderr(Stdio::piped()));
         let banner = server.line_with("Take a lock:") + "\n";
         succeeds(folder.path(), suggested(&banner, "tenure acquire"));
         Self {

@@ -63,7 +63,7 @@ fn the_session_of_a_lock_has_the_name_of_its_holder() {
 #[cfg(feature = "long-tests")]
 #[test]
 fn process_1_ends_at_term_and_int() {
-    use crate::runner::{Running, signal};
+    use crate::runner::{RunningProcess, signal};
     use std::process::Command;
     let unshare = || {
         let mut command = Command::new("unshare");
@@ -77,7 +77,8 @@ fn process_1_ends_at_term_and_int() {
     let service = Service::start();
     for (name, code) in [("-TERM", 143), ("-INT", 130)] {
         let observe = ["observe", "a", "--endpoints", &service.endpoint];
-        let mut outer = Running::run(unshare().arg(env!("CARGO_BIN_EXE_tenure")).args(observe));
+        let mut outer =
+            RunningProcess::run(unshare().arg(env!("CARGO_BIN_EXE_tenure")).args(observe));
         outer.line_with("no leader");
         let children = format!("/proc/{0}/task/{0}/children", outer.child.id());
         let first = std::fs::read_to_string(&children).expect("it runs");

@@ -1,7 +1,7 @@
 //! The webhook that tells a load balancer which servers are ready.
 
 use crate::runner::{assert_fails, free_ports, output, tenure};
-use crate::webhook_receiver::{Authority, Posted, Receiver, header};
+use crate::webhook_receiver::{Authority, PendingPost, Receiver, header};
 use rcgen::{BasicConstraints, CertificateParams, IsCa, KeyPair};
 use rustix::process::Signal;
 use serde_json::{Value, json};
@@ -221,7 +221,7 @@ fn a_hanging_receiver_delays_neither_clients_nor_newer_states_nor_the_end() {
     let _ready = receiver.until(|posted| is_ready(&posted.body));
     run(&members, "acquire a");
     run(&members, "zone prod locks=5");
-    let has_zone = |posted: &Posted| posted.body["zones"][1]["name"] == "prod";
+    let has_zone = |posted: &PendingPost| posted.body["zones"][1]["name"] == "prod";
     let _newer = receiver.until(has_zone);
     let timeouts = counted(&members, "failed");
     assert!(timeouts == 0 || began.elapsed() >= Duration::from_secs(5));

@@ -34,13 +34,13 @@ pub(crate) fn header<'h>(head: &'h str, name: &str) -> Option<&'h str> {
 }
 
 /// A request that has no answer yet. Its connection stays open as long as this lives.
-pub(crate) struct Posted {
+pub(crate) struct PendingPost {
     pub(crate) head: String,
     pub(crate) body: Value,
     socket: Box<dyn Socket>,
 }
 
-impl Posted {
+impl PendingPost {
     fn read(mut socket: Box<dyn Socket>) -> Option<Self> {
         let mut reader = BufReader::new(&mut socket);
         let head = head(&mut reader)?;
@@ -59,7 +59,7 @@ impl Posted {
 
 pub(crate) struct Receiver {
     pub(crate) address: SocketAddr,
-    posted: mpsc::Receiver<Posted>,
+    posted: mpsc::Receiver<PendingPost>,
 }
 
 impl Receiver {
@@ -73,7 +73,7 @@ impl Receiver {
                     Some(tls) => Box::new(StreamOwned::new(tls.expect("it is whole"), socket)),
                     None => Box::new(socket),
                 };
-                if Posted::read(socket).is_some_and(|posted| tell.send(posted).is_err()) {
+                if PendingPost::read(socket).is_some_and(|posted| tell.send(posted).is_err()) {
                     return;
                 }
             }
@@ -90,7 +90,7 @@ impl Receiver {
         Self::start(Some(Arc::new(config.expect("they match"))))
     }
 
-    pub(crate) fn next(&self) -> Posted {
+    pub(crate) fn next(&self) -> PendingPost {
         self.posted.recv_timeout(PATIENCE).expect("a request comes")
     }
 
@@ -99,7 +99,7 @@ impl Receiver {
     }
 
     /// Accepts all messages before the first one that `is_it`, and returns that without an answer.
-    pub(crate) fn until(&self, is_it: impl Fn(&Posted) -> bool) -> Posted {
+    pub(crate) fn until(&self, is_it: impl Fn(&PendingPost) -> bool) -> PendingPost {
         let until = Instant::now() + PATIENCE;
         loop {
             let mut posted = self.next();

@@ -2,7 +2,7 @@
 
 use crate::commands::{Service, is_alive, wait_until};
 use crate::limits::words;
-use crate::runner::{Running, signal, signal_group};
+use crate::runner::{RunningProcess, signal, signal_group};
 use serde_json::{Value, json};
 use std::fs::{self, File};
 use std::os::unix::process::CommandExt as _;
@@ -15,10 +15,10 @@ mod views;
 const ENDLESS: &str = "echo began $$; exec sleep 600";
 
 /// Starts a worker in a process group of its own. Its messages go to the file `log`.
-fn worker(service: &Service, line: &str, script: &str) -> Running {
+fn worker(service: &Service, line: &str, script: &str) -> RunningProcess {
     let mut command = service.command(&words(line));
     command.args(["--", "sh", "-c", script]).process_group(0);
-    Running::run(command.stderr(File::create(service.file("log")).expect("there is room")))
+    RunningProcess::run(command.stderr(File::create(service.file("log")).expect("there is room")))
 }
 
 /// The state and the attempts of each item of the queue `jobs`.
@@ -205,7 +205,7 @@ fn a_worker_outlasts_a_restart_of_the_server() {
     let errors = File::create(&log).expect("there is room");
     let has_said = |text| fs::read_to_string(&log).is_ok_and(|all| all.contains(text));
     service.kill_server();
-    let mut worker = Running::run(command.arg(script).stderr(errors));
+    let mut worker = RunningProcess::run(command.arg(script).stderr(errors));
     wait_until("it finds no server", || has_said("keeps trying"));
     service.start_server();
     service.line("push jobs --data one");

@@ -3,7 +3,7 @@
 
 use crate::commands::{Service, is_alive, read, start_locked, token_of, wait_until};
 use crate::process_tree::{force_unlock, helper_of};
-use crate::runner::{Running, assert_fails, kill, signal, signal_group};
+use crate::runner::{RunningProcess, assert_fails, kill, signal, signal_group};
 use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::os::unix::process::CommandExt as _;
@@ -91,7 +91,7 @@ fn unusual_signals_reach_the_command() {
     let traps = names.map(|name| format!("trap 'echo {name}' {name}; "));
     let script = format!("{} echo began; {LOOP}", traps.concat());
     let mut locked =
-        Running::run(&mut service.command(&["lock", "job", "--", "bash", "-c", &script]));
+        RunningProcess::run(&mut service.command(&["lock", "job", "--", "bash", "-c", &script]));
     locked.line_with("began");
     for name in names {
         let send = format!("kill -s {name} {}", locked.child.id());
@@ -106,7 +106,7 @@ fn a_signal_to_the_parent_of_the_command_reaches_the_command() {
     let service = Service::start();
     let script = format!("trap 'echo TERM; exit' TERM; kill $PPID; {LOOP}");
     let mut locked =
-        Running::run(&mut service.command(&["lock", "job", "--", "sh", "-c", &script]));
+        RunningProcess::run(&mut service.command(&["lock", "job", "--", "sh", "-c", &script]));
     assert_eq!(locked.lines_until("TERM"), ["TERM"]);
 }
 
@@ -260,7 +260,7 @@ fn a_wrapper_with_sigchld_blocked_notices_the_end_of_its_command() {
     let mut command = Command::new("env");
     command.args(["--block-signal=CHLD", env!("CARGO_BIN_EXE_tenure")]);
     command.args(["lock", "job", "--", "sh", "-c", "sleep 0.1; exit 3"]);
-    let mut locked = Running::run(command.env("TENURE_ENDPOINTS", &service.endpoint));
+    let mut locked = RunningProcess::run(command.env("TENURE_ENDPOINTS", &service.endpoint));
     let pid = locked.child.id().to_string();
     wait_until("the wrapper exits", || !is_alive(&pid));
     assert_eq!(locked.child.wait().expect("it is a child").code(), Some(3));

@@ -14,7 +14,7 @@ const NATIVE_PORT: u16 = 7601;
 /// The first bytes of an answer over HTTP.
 const HTTP: &[u8] = b"HTTP/";
 
-type Boxed<T> = Pin<Box<dyn Future<Output = T> + Send>>;
+type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
 impl Options {
     /// The first bytes for a port of unknown kind. A port for HTTP is silent until it gets a request,
@@ -80,7 +80,7 @@ impl Endpoints {
         Arc::clone(&self.addresses)
     }
 
-    pub(crate) fn dial(&mut self, dialer: &Dialer, server: usize) -> Boxed<io::Result<Stream>> {
+    pub(crate) fn dial(&mut self, dialer: &Dialer, server: usize) -> BoxFuture<io::Result<Stream>> {
         let endpoint = self.addresses.get(server).cloned().unwrap_or_default();
         tracing::debug!(%endpoint, "connecting");
         self.dialed = server;

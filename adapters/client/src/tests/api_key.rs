@@ -11,7 +11,7 @@ use tenure_core::node::Secrets;
 use tenure_core::wire::client::ServerConnection;
 use tenure_rt::net::{Dialer, Listener, OnLoopback, Stream};
 use tenure_rt::spawn;
-use tenure_rt::tls::{Authorities, Connector, Given, OwnCertificate, Port, TlsAcceptor};
+use tenure_rt::tls::{Authorities, Connector, LocalCertificate, OperatorCerts, Port, TlsAcceptor};
 
 /// What the client of the next connection proves.
 async fn proved(listener: &Listener) -> (Stream, Principal) {
@@ -39,11 +39,11 @@ async fn proved(listener: &Listener) -> (Stream, Principal) {
 fn a_running_client_uses_the_new_api_key_in_its_file_and_the_authority_that_it_names() {
     test(async {
         let authorities = Authorities::of(&Secrets::new([1; 32])).expect("the key is good");
-        let server = OwnCertificate::server(&authorities, Vec::new()).expect("the key is good");
+        let server = LocalCertificate::server(&authorities, Vec::new()).expect("the key is good");
         let any = SocketAddr::from(([127, 0, 0, 1], 0));
         let listener = Listener::bind(any).await.expect("a port is free");
         let address = listener.local_addr().expect("it listens").to_string();
-        let acceptor = TlsAcceptor::new(&server, &Given::default(), Port::Clients);
+        let acceptor = TlsAcceptor::new(&server, &OperatorCerts::default(), Port::Clients);
         let listener = listener.with_tls(Some(acceptor));
         let file = std::env::temp_dir().join(format!("tenure-api-key-{}", std::process::id()));
         let write = || {

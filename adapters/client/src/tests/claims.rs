@@ -1,7 +1,7 @@
 //! Claims for several locks, and commands on the locks of other clients.
 
 use super::*;
-use crate::{Part, Parts};
+use crate::{LockSet, Part};
 
 fn capacity(capacity: u32, n: u32) -> Mode {
     Mode::Permits { n, capacity }
@@ -37,7 +37,7 @@ fn a_grant_is_converted_by_its_proof() {
         let (holder, other) = (client(&server), client(&server));
         let guard = holder.lock("x").no_renewal().acquire().await;
         let proof = guard.expect("it is free").leave();
-        let parts = |mode| Parts::one(path("x"), mode);
+        let parts = |mode| LockSet::one(path("x"), mode);
         let wait = Duration::ZERO;
         let less = other.convert(proof.clone(), parts(Mode::Shared), wait);
         assert_eq!(less.await.expect("less is had at once"), None);

@@ -48,7 +48,7 @@ fn a_lock_is_shared_otherwise() {
         more.expect("no other client has it");
         assert_eq!(mode(&guard), Mode::Exclusive);
         assert!(guard.fence() > fence);
-        assert!(matches!(guard.news(), News::Until(Some(_))));
+        assert!(matches!(guard.news(), GrantEvent::Until(Some(_))));
         assert!(!guard.release().await.expect("the server answers"));
     });
 }

@@ -3,7 +3,7 @@
 use super::operators::cause;
 use super::{client, in_session, test};
 use crate::tests::server::Server;
-use crate::{Force, Guard, Key, LockRequest, Loss, Mode, News, Value};
+use crate::{Force, GrantEvent, Guard, Key, LockRequest, Loss, Mode, Value};
 use std::time::Duration;
 use tenure_rt::{clock, spawn};
 
@@ -50,7 +50,7 @@ fn a_holder_learns_of_a_revocation_before_its_next_renewal() {
         let mut guard = request.acquire().await.expect("it is free");
         let revoke = force(&guard, Some(0));
         operator.force_unlock(revoke).await.expect("it is this one");
-        while !matches!(guard.changed().await, News::Revoked { .. }) {}
+        while !matches!(guard.changed().await, GrantEvent::Revoked { .. }) {}
     });
 }
 

@@ -13,14 +13,14 @@ use tenure_rt::{clock, select, spawn};
 const FAR: Duration = Duration::from_millis(150);
 
 /// An endpoint that passes all bytes on to a server, and delays the answers.
-struct Way {
+struct DelayProxy {
     endpoint: String,
     delay: watch::Sender<Duration>,
     /// How often the name of the lock `marked` has passed.
     marks: watch::Sender<usize>,
 }
 
-impl Way {
+impl DelayProxy {
     async fn to(server: &Server) -> Self {
         let listener = Listener::bind(SocketAddr::from((Ipv4Addr::LOCALHOST, 0))).await;
         let listener = listener.expect("a port is free");
@@ -80,7 +80,7 @@ async fn pass_on(
 fn a_client_moves_to_the_nearer_endpoint_with_its_session_and_locks() {
     test(async {
         let server = Server::start().await;
-        let ways = [Way::to(&server).await, Way::to(&server).await];
+        let ways = [DelayProxy::to(&server).await, DelayProxy::to(&server).await];
         let options = Options::new(ways.iter().map(|way| &way.endpoint))
             .session(session_of(60_000))
             .measure_every(Some(Duration::ZERO));

@@ -1,9 +1,9 @@
 //! No lock stays held without a holder.
 
 use super::*;
-use crate::unreachable::ConnectPatience;
-use crate::{Acquire, Fence, Parts, Proof};
-use tenure_core::client::Want;
+use crate::unreachable::UnreachableDetector;
+use crate::{Acquire, Fence, LockSet, Proof};
+use tenure_core::client::ClientCall;
 
 /// A client with little patience for each call.
 fn impatient(server: &Server) -> Client {
@@ -92,10 +92,10 @@ fn a_grant_that_was_not_heard_of_is_given_back() {
     test(async {
         let server = Server::start().await;
         let (client, other) = (client(&server), client(&server));
-        let parts = Parts::one(path("x"), Mode::Exclusive);
-        let acquire = Acquire::of(parts, Life::Static);
+        let parts = LockSet::one(path("x"), Mode::Exclusive);
+        let acquire = Acquire::of(parts, Lifetime::Static);
         let renew = true;
-        let asked = client.ask(Want::Acquire { acquire, renew }).await;
+        let asked = client.ask(ClientCall::Acquire { acquire, renew }).await;
         until(&other, "x", |view| !view.holders.is_empty()).await;
         // The same connection brings both answers, in order.
         client.inspect(path("x")).await.expect("it answers");
@@ -174,7 +174,7 @@ fn refused_connections_end_no_call_of_a_client_that_had_an_answer() {
     let refused = std::io::Error::from(std::io::ErrorKind::ConnectionRefused);
     let late = std::io::Error::from(std::io::ErrorKind::TimedOut);
     let (patience, begun) = (Duration::from_secs(1), clock::now());
-    let mut refusals = ConnectPatience::new(Some(patience), 2, begun);
+    let mut refusals = UnreachableDetector::new(Some(patience), 2, begun);
     let over = begun.plus(patience);
     assert!(!refusals.add(&refused, begun));
     assert!(!refusals.add(&refused, begun), "one may be starting");

@@ -2,7 +2,7 @@
 
 use super::{client, in_session, path, test};
 use crate::tests::server::Server;
-use crate::{Cause, Fence, Force, Kill, Loss, News, SessionId, codes};
+use crate::{Cause, Fence, Force, GrantEvent, Kill, Loss, SessionId, codes};
 use std::time::Duration;
 use tenure_rt::clock;
 
@@ -68,7 +68,7 @@ fn the_holder_of_a_revoked_lock_is_told_its_deadline() {
             let wanted = wanted.expect("it is this one");
             assert!(!wanted.hard && wanted.remaining > Some(Duration::from_secs(1)));
             let last = loop {
-                if let News::Revoked { until, last } = guard.changed().await {
+                if let GrantEvent::Revoked { until, last } = guard.changed().await {
                     assert!(until <= last);
                     break last;
                 }

@@ -39,7 +39,7 @@ fn a_resumed_session_has_its_locks_and_its_queue_position() {
         let known = twice[0].as_ref().expect("free").news();
         assert_eq!(
             known,
-            crate::News::Lost(Loss::Time),
+            crate::GrantEvent::Lost(Loss::Time),
             "it is another's to say"
         );
         assert_eq!(held.lost().await, Loss::Time);

@@ -8,8 +8,8 @@ use tenure_core::base::ids::{Boot, ClusterId, Fence, NodeId, Seed, Tag};
 use tenure_core::config::{Config, Member, Principal};
 use tenure_core::node::input::Input;
 use tenure_core::node::output::{Output, Reply};
-use tenure_core::node::{Node, Origin, Secrets};
-use tenure_core::replica::record::Recovered;
+use tenure_core::node::{InitialState, Node, Secrets};
+use tenure_core::replica::record::RecoveredState;
 use tenure_core::wire::client::ServerConnection;
 use tenure_rt::duplex::{self, OutputLimits, ReadEnd, WriteEnd};
 use tenure_rt::net::Listener;
@@ -53,15 +53,15 @@ impl Server {
         };
         let config = Config::new(ClusterId([7; 16]), NodeId::new(1), vec![member]);
         let config = config.expect("a good config");
-        let recovered = Recovered {
+        let recovered = RecoveredState {
             boot: Boot::new(1),
-            ..Recovered::default()
+            ..RecoveredState::default()
         };
         let secrets = Secrets::new([9; 32]);
         let (seed, floor) = (Seed::new(1), Fence::new(1));
         let node = Node::boot(
             &config,
-            Origin::of(&config, floor),
+            InitialState::of(&config, floor),
             recovered,
             None,
             &secrets,

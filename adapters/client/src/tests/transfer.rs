@@ -28,7 +28,7 @@ fn the_second_waiter_is_next_if_the_holder_says_so() {
         let refused = refused.expect_err("there is no such ticket");
         assert!(refused.error.is(codes::NO_SUCH_TICKET), "{refused}");
         let guard = refused.guard.expect("it is still held");
-        assert!(matches!(guard.news(), News::Until(Some(_))));
+        assert!(matches!(guard.news(), GrantEvent::Until(Some(_))));
         guard
             .transfer(tickets[1])
             .await

@@ -1,9 +1,9 @@
 //! Events of locks reach the clients that watch them.
 
 use super::*;
-use crate::{EventId, EventPage, EventQuery, Scope, What};
+use crate::{EventId, EventPage, EventQuery, LockEventKind, Scope};
 
-fn kinds(past: &EventPage) -> Vec<What> {
+fn kinds(past: &EventPage) -> Vec<LockEventKind> {
     past.transitions.iter().map(|one| one.what).collect()
 }
 
@@ -27,15 +27,15 @@ fn a_watcher_gets_each_event_once_and_another_resumes_from_there() {
         let waits = alice.lock("x").wait(Duration::from_secs(60)).acquire();
         let waits = spawn(waits);
         let (past, mut watching) = next.await.expect("it ends");
-        assert_eq!(kinds(&past), [What::Waits]);
+        assert_eq!(kinds(&past), [LockEventKind::Waits]);
         waits.abort();
         let past = watching.next().await.expect("the server answers").value;
-        assert_eq!(kinds(&past), [What::Left]);
+        assert_eq!(kinds(&past), [LockEventKind::Left]);
         // Given a position, a new watch gets all events after it, whatever an earlier one received.
         drop(watching);
         let mut again = alice.watch(lock, Some(began)).await.expect("it answers");
         let past = again.next().await.expect("the server answers").value;
-        assert_eq!(kinds(&past), [What::Waits, What::Left]);
+        assert_eq!(kinds(&past), [LockEventKind::Waits, LockEventKind::Left]);
         alice.release(proof).await.expect("the server answers");
         held.release().await.expect("the server answers");
         let all = EventQuery {
@@ -47,7 +47,10 @@ fn a_watcher_gets_each_event_once_and_another_resumes_from_there() {
             limit: 10,
         };
         let past = bob.history(all.clone()).await.expect("it answers").value;
-        assert_eq!(kinds(&past), [What::Granted, What::Released]);
+        assert_eq!(
+            kinds(&past),
+            [LockEventKind::Granted, LockEventKind::Released]
+        );
         let seen = bob.history_stale(all).await.expect("it answers");
         assert!(seen.is_stale);
         assert_eq!(seen.value.transitions, past.transitions);
@@ -68,7 +71,7 @@ fn a_dropped_wait_continues_and_sends_no_second_query() {
         }
         let held = alice.lock("x").acquire().await.expect("it is free");
         let past = watching.next().await.expect("the server answers").value;
-        assert_eq!(kinds(&past), [What::Granted]);
+        assert_eq!(kinds(&past), [LockEventKind::Granted]);
         held.release().await.expect("the server answers");
     });
 }

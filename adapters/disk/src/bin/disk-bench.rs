@@ -15,9 +15,9 @@ use tenure_core::base::ids::{
 use tenure_core::base::time::ClusterTime;
 use tenure_core::entry::{Entry, EntryKind};
 use tenure_core::replica::record::Record;
-use tenure_disk::{Disk, DiskError, DiskOptions, Owner};
+use tenure_disk::{DirectoryOwner, Disk, DiskError, DiskOptions};
 
-const OWNER: Owner = Owner {
+const OWNER: DirectoryOwner = DirectoryOwner {
     cluster: ClusterId(*b"disk-bench......"),
     node: NodeId::new(1),
 };

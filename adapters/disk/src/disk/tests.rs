@@ -1,13 +1,13 @@
 //! A failed disk refuses every further call.
 
 use super::*;
-use crate::opening::{DiskOptions, Owner};
+use crate::opening::{DirectoryOwner, DiskOptions};
 use bytes::Bytes;
 use std::fs::File;
 use std::path::Path;
 use tempfile::TempDir;
 use tenure_core::base::ids::{ClusterId, Epoch, Incarnation, NodeId, Round};
-use tenure_core::wal::Sizes;
+use tenure_core::wal::SegmentSizes;
 
 fn ballot(round: u64) -> Ballot {
     Ballot {
@@ -18,12 +18,12 @@ fn ballot(round: u64) -> Ballot {
 }
 
 fn disk(dir: &Path) -> Disk {
-    let owner = Owner {
+    let owner = DirectoryOwner {
         cluster: ClusterId([7; 16]),
         node: NodeId::new(2),
     };
     let options = DiskOptions {
-        sizes: Sizes::new(32 << 10, 64 << 10),
+        sizes: SegmentSizes::new(32 << 10, 64 << 10),
         ..DiskOptions::default()
     };
     if !Disk::is_formatted(dir) {

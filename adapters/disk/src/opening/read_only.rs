@@ -1,11 +1,11 @@
 //! Reads the data directory of a stopped server, and changes nothing. So the disk may be full or
 //! read-only, and the reader may be another user.
 
-use super::{DiskOptions, Opening, SUPERBLOCK, check_formatted};
+use super::{DiskOpener, DiskOptions, SUPERBLOCK, check_formatted};
 use crate::directory_lock::DirectoryLock;
 use crate::disk::DiskState;
 use crate::error::DiskError;
-use crate::files::Files;
+use crate::files::TracedFs;
 use crate::log_end_file::{EndFile, check_end};
 use crate::log_read::LogRead;
 use crate::segments::Segments;
@@ -16,21 +16,21 @@ use std::sync::Arc;
 use std::time::Duration;
 use tenure_core::base::ids::Slot;
 use tenure_core::entry::Entry;
-use tenure_core::replica::record::Recovered;
-use tenure_core::wal::writer::Writer;
+use tenure_core::replica::record::RecoveredState;
+use tenure_core::wal::writer::LogWriter;
 
 /// The log of a stopped server.
 pub struct StoredLog {
     dir: PathBuf,
     segments: Segments,
     /// Only its index is used.
-    writer: Writer,
+    writer: LogWriter,
     end_check: Result<(), DiskError>,
     _lock: Arc<DirectoryLock>,
 }
 
-impl Opening {
-    /// Like [`Opening::begin`], for [`Opening::finish_reading`].
+impl DiskOpener {
+    /// Like [`DiskOpener::begin`], for [`DiskOpener::finish_reading`].
     ///
     /// # Errors
     ///
@@ -40,12 +40,12 @@ impl Opening {
         Self::reading(dir, DirectoryLock::take_for_reading(dir)?)
     }
 
-    /// Like [`Opening::begin_reading`], but a server may start meanwhile. Its changes can look like
+    /// Like [`DiskOpener::begin_reading`], but a server may start meanwhile. Its changes can look like
     /// damage.
     ///
     /// # Errors
     ///
-    /// As for [`Opening::begin_reading`].
+    /// As for [`DiskOpener::begin_reading`].
     pub fn begin_checking(dir: &Path) -> Result<Self, DiskError> {
         check_formatted(dir)?;
         drop(DirectoryLock::take_for_reading(dir)?);
@@ -53,7 +53,7 @@ impl Opening {
     }
 
     fn reading(dir: &Path, lock: DirectoryLock) -> Result<Self, DiskError> {
-        let (files, lock) = (Files::read_only(), Arc::new(lock));
+        let (files, lock) = (TracedFs::read_only(), Arc::new(lock));
         let file = SuperblockFile::open(&dir.join(SUPERBLOCK), files.clone())?;
         // Nothing is sent, so the new boot need not be stored.
         let superblock = file.read(dir, Duration::ZERO)?.done();
@@ -83,7 +83,7 @@ impl Opening {
     /// # Errors
     ///
     /// The log begins above the snapshot, or is damaged; or a system call failed.
-    pub fn finish_reading(mut self) -> Result<(StoredLog, Recovered), DiskError> {
+    pub fn finish_reading(mut self) -> Result<(StoredLog, RecoveredState), DiskError> {
         let tail = self.read_log()?.tail;
         let reached = EndFile::read(&self.dir, self.superblock().identity.incarnation);
         let end_check = reached.and_then(|reached| check_end(&self.dir, reached, tail.end()));

@@ -1,21 +1,21 @@
 use super::Spares;
-use crate::files::Files;
+use crate::files::TracedFs;
 use crate::segments::Segments;
 use crate::trace::FileEvent;
 use std::sync::Arc;
 use std::sync::mpsc::sync_channel;
 use tempfile::TempDir;
 use tenure_core::base::ids::SegmentNo;
-use tenure_core::wal::Sizes;
+use tenure_core::wal::SegmentSizes;
 
 /// Each operation on a file waits until its event is taken, or until the receiver is dropped.
 #[test]
 fn asking_whether_a_segment_is_finished_does_not_wait_for_it() {
     let dir = TempDir::new().unwrap();
     let (trace, events) = sync_channel(0);
-    let segments = Segments::of(dir.path(), Files::new(Some(trace)));
+    let segments = Segments::of(dir.path(), TracedFs::new(Some(trace)));
     std::fs::create_dir(segments.folder()).unwrap();
-    let (sizes, first) = (Sizes::new(32 << 10, 64 << 10), SegmentNo::new(2));
+    let (sizes, first) = (SegmentSizes::new(32 << 10, 64 << 10), SegmentNo::new(2));
     let mut spares = Spares::new(segments, sizes, first, Vec::new(), Arc::default());
     events.recv().unwrap();
     assert!(spares.is_next_unfinished());
@@ -29,10 +29,10 @@ fn asking_whether_a_segment_is_finished_does_not_wait_for_it() {
 fn steps_beside(ready: u64, meanwhile: fn(&mut Spares)) -> usize {
     let dir = TempDir::new().unwrap();
     let (trace, events) = sync_channel(0);
-    let segments = Segments::of(dir.path(), Files::new(Some(trace)));
+    let segments = Segments::of(dir.path(), TracedFs::new(Some(trace)));
     std::fs::create_dir(segments.folder()).unwrap();
     let found = (0..ready).map(|nth| (SegmentNo::new(2 + nth), tempfile::tempfile().unwrap()));
-    let (sizes, first) = (Sizes::new(1 << 20, 1 << 20), SegmentNo::new(2));
+    let (sizes, first) = (SegmentSizes::new(1 << 20, 1 << 20), SegmentNo::new(2));
     let mut spares = Spares::new(segments, sizes, first, found.collect(), Arc::default());
     events.recv().unwrap();
     meanwhile(&mut spares);

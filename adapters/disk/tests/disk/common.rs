@@ -13,12 +13,12 @@ use tenure_core::base::ids::{
 };
 use tenure_core::base::time::ClusterTime;
 use tenure_core::entry::{Entry, EntryKind};
-use tenure_core::replica::record::{Record, Recovered};
-use tenure_core::wal::Sizes;
-use tenure_disk::{Disk, DiskError, DiskOptions, Opening, Owner};
+use tenure_core::replica::record::{Record, RecoveredState};
+use tenure_core::wal::SegmentSizes;
+use tenure_disk::{DirectoryOwner, Disk, DiskError, DiskOpener, DiskOptions};
 
 pub(crate) const INCARNATION: Incarnation = Incarnation::new(1);
-pub(crate) const OWNER: Owner = Owner {
+pub(crate) const OWNER: DirectoryOwner = DirectoryOwner {
     cluster: ClusterId([7; 16]),
     node: NodeId::new(2),
 };
@@ -33,7 +33,7 @@ pub(crate) fn ballot(round: u64) -> Ballot {
 
 pub(crate) fn tiny() -> DiskOptions {
     DiskOptions {
-        sizes: Sizes::new(32 << 10, 64 << 10),
+        sizes: SegmentSizes::new(32 << 10, 64 << 10),
         ..DiskOptions::default()
     }
 }
@@ -58,12 +58,12 @@ pub(crate) fn format(dir: &Path) {
     Disk::format(dir, OWNER.identity(INCARNATION), Bytes::new(), &tiny()).unwrap();
 }
 
-pub(crate) fn open(dir: &Path) -> Result<(Disk, Recovered), DiskError> {
+pub(crate) fn open(dir: &Path) -> Result<(Disk, RecoveredState), DiskError> {
     Disk::open(dir, OWNER, tiny())
 }
 
-pub(crate) fn begin(dir: &Path) -> Result<Opening, DiskError> {
-    Opening::begin(dir, OWNER, tiny())
+pub(crate) fn begin(dir: &Path) -> Result<DiskOpener, DiskError> {
+    DiskOpener::begin(dir, OWNER, tiny())
 }
 
 /// Creates and opens a data directory, and promises ballot 1.
@@ -87,7 +87,7 @@ pub(crate) fn load(disk: &Disk, from: u64, upto: u64) -> Vec<Entry> {
     read.unwrap().run().unwrap()
 }
 
-pub(crate) fn slots(recovered: &Recovered) -> Vec<u64> {
+pub(crate) fn slots(recovered: &RecoveredState) -> Vec<u64> {
     let slots = recovered.accepted.iter();
     slots.map(|entry| entry.slot.get()).collect()
 }

@@ -10,7 +10,7 @@ use std::sync::mpsc::sync_channel;
 use tempfile::TempDir;
 use tenure_core::base::ids::{ClusterId, NodeId, RecordNo, Seed};
 use tenure_core::base::rng::Rng;
-use tenure_disk::{Disk, DiskOptions, FileEvent, Owner};
+use tenure_disk::{DirectoryOwner, Disk, DiskOptions, FileEvent};
 
 const ATOM: usize = 512;
 
@@ -173,7 +173,7 @@ fn a_killed_process_loses_nothing_that_it_acknowledged() {
         child.kill().unwrap();
         child.wait().unwrap();
     }
-    let owner = Owner {
+    let owner = DirectoryOwner {
         cluster: ClusterId(*b"disk-bench......"),
         node: NodeId::new(1),
     };

@@ -10,7 +10,7 @@ use std::sync::mpsc::{Receiver, sync_channel};
 use tempfile::TempDir;
 use tenure_core::base::ids::{Seed, Slot};
 use tenure_core::base::rng::Rng;
-use tenure_disk::{DiskOptions, FileEvent, Kept, Opening};
+use tenure_disk::{DiskOpener, DiskOptions, FileEvent, SnapshotOutcome};
 
 const ATOM: usize = 512;
 
@@ -23,7 +23,7 @@ enum Step {
 }
 
 #[derive(Clone, Default)]
-struct Bytes {
+struct FileContent {
     cache: Vec<u8>,
     durable: Vec<u8>,
     dirty: BTreeSet<usize>,
@@ -33,13 +33,13 @@ struct Bytes {
 
 /// A change of names in a folder that is not synced.
 #[derive(Clone)]
-enum Naming {
+enum NameChange {
     Add(PathBuf, usize),
     Remove(PathBuf),
     Rename(PathBuf, PathBuf, usize),
 }
 
-impl Naming {
+impl NameChange {
     fn folders(&self) -> Vec<&Path> {
         match self {
             Self::Add(path, _) | Self::Remove(path) => vec![path.parent().unwrap()],
@@ -65,14 +65,14 @@ impl Naming {
 }
 
 #[derive(Default)]
-struct World {
-    files: Vec<Bytes>,
+struct FileSystemModel {
+    files: Vec<FileContent>,
     names: BTreeMap<PathBuf, usize>,
     durable: BTreeMap<PathBuf, usize>,
-    pending: Vec<Naming>,
+    pending: Vec<NameChange>,
 }
 
-impl World {
+impl FileSystemModel {
     fn of(dir: &Path) -> Self {
         let mut world = Self::default();
         for name in ["superblock", "wal/00000001.seg"] {
@@ -80,7 +80,7 @@ impl World {
             let path = dir.join(name);
             world.durable.insert(path.clone(), world.files.len());
             world.names.insert(path, world.files.len());
-            world.files.push(Bytes {
+            world.files.push(FileContent {
                 written: (0..bytes.len() / ATOM).collect(),
                 cache: bytes.clone(),
                 durable: bytes,
@@ -107,7 +107,7 @@ impl World {
         file.dirty.clear();
     }
 
-    fn name(&mut self, naming: Naming) {
+    fn name(&mut self, naming: NameChange) {
         naming.apply(&mut self.names);
         self.pending.push(naming);
     }
@@ -123,8 +123,8 @@ impl World {
                 self.write(path, *offset, bytes);
             }
             FileEvent::Created(path) => {
-                self.files.push(Bytes::default());
-                self.name(Naming::Add(path.clone(), self.files.len() - 1));
+                self.files.push(FileContent::default());
+                self.name(NameChange::Add(path.clone(), self.files.len() - 1));
             }
             FileEvent::Written {
                 path,
@@ -134,9 +134,9 @@ impl World {
             FileEvent::FileSynced(path) => self.sync(path),
             FileEvent::Renamed { from, to } => {
                 let file = self.names[from];
-                self.name(Naming::Rename(from.clone(), to.clone(), file));
+                self.name(NameChange::Rename(from.clone(), to.clone(), file));
             }
-            FileEvent::Removed(path) => self.name(Naming::Remove(path.clone())),
+            FileEvent::Removed(path) => self.name(NameChange::Remove(path.clone())),
             FileEvent::FolderSynced(path) => {
                 let folder: &Path = path;
                 let Self {
@@ -216,7 +216,7 @@ fn recorded(dir: &Path) -> Vec<Step> {
         trace: Some(tell),
         ..tiny()
     };
-    let opening = Opening::begin(dir, OWNER, options).unwrap();
+    let opening = DiskOpener::begin(dir, OWNER, options).unwrap();
     let (mut disk, mut keeper, _) = opening.finish().unwrap();
     let mut acked = |step: Step, told: &Receiver<FileEvent>| {
         steps.extend(told.try_iter().map(Step::Did));
@@ -230,7 +230,7 @@ fn recorded(dir: &Path) -> Vec<Step> {
         acked(Step::Slot(slot), &told);
         if slot % 11 == 0 {
             let at = slot - 2;
-            assert!(matches!(keep(&mut keeper, at), Kept::Durable));
+            assert!(matches!(keep(&mut keeper, at), SnapshotOutcome::Durable));
             acked(Step::Snapshot(at), &told);
             if before > 0 {
                 truncate(&mut disk, &mut keeper, before, at);
@@ -280,7 +280,7 @@ fn check(image: &Path, acked: Acked) -> Result<bool, String> {
 fn no_crash_image_forgets_what_was_acknowledged() {
     let dir = TempDir::new().unwrap();
     format(dir.path());
-    let mut world = World::of(dir.path());
+    let mut world = FileSystemModel::of(dir.path());
     let steps = recorded(dir.path());
     let mut rng = Rng::new(Seed::new(31));
     let mut acked = Acked::default();

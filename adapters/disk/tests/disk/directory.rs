@@ -13,7 +13,7 @@ use tenure_core::base::time::ClusterTime;
 use tenure_core::entry::{Entry, EntryKind};
 use tenure_core::machine::Machine;
 use tenure_core::replica::record::Record;
-use tenure_disk::{Disk, DiskError, DiskOptions, FileEvent, Opening, Owner, Space};
+use tenure_disk::{DirectoryOwner, Disk, DiskError, DiskOpener, DiskOptions, DiskSpace, FileEvent};
 
 #[test]
 fn what_was_synced_is_there_after_a_restart() {
@@ -61,7 +61,7 @@ fn a_promise_is_there_after_a_restart() {
 fn readers_share_a_directory_with_each_other_and_not_with_a_server() {
     let dir = TempDir::new().unwrap();
     let disk = fresh(dir.path());
-    let read = || Opening::begin_reading(dir.path());
+    let read = || DiskOpener::begin_reading(dir.path());
     assert!(matches!(read(), Err(DiskError::InUse(_))));
     drop(disk);
     let _readers = [read().unwrap(), read().unwrap()];
@@ -72,9 +72,9 @@ fn readers_share_a_directory_with_each_other_and_not_with_a_server() {
 fn a_check_of_a_directory_keeps_no_server_from_starting() {
     let dir = TempDir::new().unwrap();
     drop(fresh(dir.path()));
-    let _check = Opening::begin_checking(dir.path()).unwrap();
+    let _check = DiskOpener::begin_checking(dir.path()).unwrap();
     let _server = open(dir.path()).unwrap();
-    let late = Opening::begin_checking(dir.path());
+    let late = DiskOpener::begin_checking(dir.path());
     assert!(matches!(late, Err(DiskError::InUse(_))));
 }
 
@@ -100,11 +100,11 @@ fn another_servers_directory_is_left_alone() {
     let dir = TempDir::new().unwrap();
     drop(fresh(dir.path()));
     let before = fs::read(dir.path().join("superblock")).unwrap();
-    let cluster = Owner {
+    let cluster = DirectoryOwner {
         cluster: ClusterId([8; 16]),
         ..OWNER
     };
-    let node = Owner {
+    let node = DirectoryOwner {
         node: NodeId::new(3),
         ..OWNER
     };
@@ -278,7 +278,7 @@ fn counters_count_and_space_is_enough() {
         (1, 4096)
     );
     assert!(after.sync_time >= before.sync_time);
-    assert_eq!(disk.space().unwrap(), Space::Enough);
+    assert_eq!(disk.space().unwrap(), DiskSpace::Enough);
 }
 
 #[test]

@@ -8,8 +8,10 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 use tempfile::TempDir;
 use tenure_core::base::ids::{Slot, SnapshotId};
-use tenure_core::wal::Sizes;
-use tenure_disk::{Disk, DiskError, DiskOptions, Kept, Opening, SnapshotFiles, Space};
+use tenure_core::wal::SegmentSizes;
+use tenure_disk::{
+    Disk, DiskError, DiskOpener, DiskOptions, DiskSpace, SnapshotFiles, SnapshotOutcome,
+};
 
 /// A small file system, which is removed after the test.
 struct SmallDisk {
@@ -86,7 +88,7 @@ impl Drop for SmallDisk {
 
 fn options() -> DiskOptions {
     DiskOptions {
-        sizes: Sizes::new(64 << 10, 256 << 10),
+        sizes: SegmentSizes::new(64 << 10, 256 << 10),
         ..tiny()
     }
 }
@@ -125,14 +127,14 @@ fn fresh(small: &SmallDisk) -> (Disk, SnapshotFiles) {
         &options(),
     )
     .unwrap();
-    let opening = Opening::begin(&dir, OWNER, options()).unwrap();
+    let opening = DiskOpener::begin(&dir, OWNER, options()).unwrap();
     let (mut disk, keeper, _) = opening.finish().unwrap();
     disk.promise(ballot(1), None).unwrap();
     (disk, keeper)
 }
 
 /// Writes a snapshot of `chunks` chunks of 256 KiB each.
-fn snapshot(keeper: &mut SnapshotFiles, slot: u64, chunks: u32) -> Kept {
+fn snapshot(keeper: &mut SnapshotFiles, slot: u64, chunks: u32) -> SnapshotOutcome {
     let slot = Slot::new(slot);
     for index in 0..chunks {
         keeper.chunk(slot, index, &[7; 256 << 10]).unwrap();
@@ -147,10 +149,10 @@ fn a_full_disk_is_said_before_anything_is_appended() {
     let name = "full::a_full_disk_is_said_before_anything_is_appended";
     on_small_disk(name, 1 << 20, |small| {
         let (mut disk, _) = fresh(small);
-        assert_eq!(disk.space().unwrap(), Space::Enough);
+        assert_eq!(disk.space().unwrap(), DiskSpace::Enough);
         let acked = fill(&mut disk);
         assert!(acked > 50, "{acked} records fit in a megabyte");
-        assert_eq!(disk.space().unwrap(), Space::Low);
+        assert_eq!(disk.space().unwrap(), DiskSpace::Low);
         // The promise and the earlier records are unaffected.
         disk.promise(ballot(2), None).unwrap();
         let again = put(&mut disk, acked + 1, &accepted(acked + 1, 3000));
@@ -163,7 +165,7 @@ fn a_full_disk_is_said_before_anything_is_appended() {
         let record = accepted(acked + 1, 3000);
         until(&mut disk, "room", |disk| put(disk, 1, &record).is_ok());
         until(&mut disk, "room", |disk| {
-            disk.space().unwrap() == Space::Enough
+            disk.space().unwrap() == DiskSpace::Enough
         });
     });
 }
@@ -177,7 +179,7 @@ fn a_whole_segment_is_left_when_the_disk_is_low() {
     on_small_disk(name, 2 << 20, |small| {
         let (mut disk, _) = fresh(small);
         let mut slot = 0;
-        while disk.space().unwrap() == Space::Enough {
+        while disk.space().unwrap() == DiskSpace::Enough {
             slot += 1;
             put(&mut disk, slot, &accepted(slot, 3000)).unwrap();
             // The syncs of a real disk leave time to fill the next segment. Here they take none.
@@ -187,7 +189,11 @@ fn a_whole_segment_is_left_when_the_disk_is_low() {
         let full = loop {
             slot += 1;
             match put(&mut disk, slot, &accepted(slot, 3000)) {
-                Ok(()) => assert_eq!(disk.space().unwrap(), Space::Low, "it stays low at {slot}"),
+                Ok(()) => assert_eq!(
+                    disk.space().unwrap(),
+                    DiskSpace::Low,
+                    "it stays low at {slot}"
+                ),
                 Err(error) => break error,
             }
         };
@@ -199,12 +205,12 @@ fn a_whole_segment_is_left_when_the_disk_is_low() {
         let record = accepted(slot, 3000);
         until(&mut disk, "room", |disk| put(disk, slot, &record).is_ok());
         until(&mut disk, "room", |disk| {
-            disk.space().unwrap() == Space::Enough
+            disk.space().unwrap() == DiskSpace::Enough
         });
         for slot in slot + 1..slot + 100 {
             put(&mut disk, slot, &accepted(slot, 3000)).unwrap();
         }
-        assert_eq!(disk.space().unwrap(), Space::Enough);
+        assert_eq!(disk.space().unwrap(), DiskSpace::Enough);
     });
 }
 
@@ -220,7 +226,7 @@ fn a_low_disk_is_not_filled_with_zeros_in_vain() {
         let asked = Instant::now();
         // The disk looks for room once a second.
         while asked.elapsed() < Duration::from_millis(2500) {
-            assert_eq!(disk.space().unwrap(), Space::Low);
+            assert_eq!(disk.space().unwrap(), DiskSpace::Low);
             assert_eq!(small.free(), free, "after {acked} records");
             std::thread::park_timeout(Duration::from_micros(200));
         }
@@ -235,13 +241,13 @@ fn a_snapshot_without_room_is_given_up_and_nothing_else() {
         let (mut disk, mut keeper) = fresh(small);
         let given_up = snapshot(&mut keeper, 5, 20);
         assert!(
-            matches!(&given_up, Kept::GivenUp(why) if why.contains("tmp/5.snap")),
+            matches!(&given_up, SnapshotOutcome::GivenUp(why) if why.contains("tmp/5.snap")),
             "{given_up:?}"
         );
         assert_eq!(fs::read_dir(small.data().join("tmp")).unwrap().count(), 0);
         put(&mut disk, 1, &accepted(1, 3000)).unwrap();
         assert!(
-            matches!(snapshot(&mut keeper, 5, 1), Kept::Durable),
+            matches!(snapshot(&mut keeper, 5, 1), SnapshotOutcome::Durable),
             "a small one has room"
         );
     });
@@ -255,7 +261,10 @@ fn a_snapshot_without_room_takes_that_of_the_oldest_one() {
     on_small_disk(name, 4 << 20, |small| {
         let (_disk, mut keeper) = fresh(small);
         for slot in [5, 6] {
-            assert!(matches!(snapshot(&mut keeper, slot, 5), Kept::Durable));
+            assert!(matches!(
+                snapshot(&mut keeper, slot, 5),
+                SnapshotOutcome::Durable
+            ));
         }
         let names = || {
             let found = fs::read_dir(small.data().join("snap")).unwrap();
@@ -263,10 +272,16 @@ fn a_snapshot_without_room_takes_that_of_the_oldest_one() {
             names.sort();
             names.into_iter().map(|name| name.into_string().unwrap())
         };
-        assert!(matches!(snapshot(&mut keeper, 7, 5), Kept::GivenUp(_)));
+        assert!(matches!(
+            snapshot(&mut keeper, 7, 5),
+            SnapshotOutcome::GivenUp(_)
+        ));
         let left: Vec<String> = names().collect();
         assert_eq!(left, ["6-0000000000000009.snap"], "the newest stays");
-        assert!(matches!(snapshot(&mut keeper, 7, 5), Kept::Durable));
+        assert!(matches!(
+            snapshot(&mut keeper, 7, 5),
+            SnapshotOutcome::Durable
+        ));
         assert_eq!(names().count(), 2);
     });
 }

@@ -9,7 +9,7 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 use tempfile::TempDir;
 use tenure_core::base::ids::{ClusterId, NodeId, RecordNo};
-use tenure_disk::{Disk, DiskError, DiskOptions, Owner};
+use tenure_disk::{DirectoryOwner, Disk, DiskError, DiskOptions};
 
 const SYNC: &str = "FAIL_SYNC";
 const WRITE: &str = "FAIL_WRITE";
@@ -51,7 +51,7 @@ fn run(dir: &Path, (what, which): (&str, &str)) -> (u64, String) {
 
 /// The slots that are recovered from the data directory.
 fn recovered(dir: &Path) -> Vec<u64> {
-    let owner = Owner {
+    let owner = DirectoryOwner {
         cluster: ClusterId(*b"disk-bench......"),
         node: NodeId::new(1),
     };

@@ -5,8 +5,8 @@ use std::fs;
 use std::path::Path;
 use tempfile::TempDir;
 use tenure_core::base::ids::{RecordNo, SegmentNo, Slot, SnapshotId};
-use tenure_core::replica::record::Recovered;
-use tenure_disk::{Disk, DiskError, Kept, SnapshotFiles};
+use tenure_core::replica::record::RecoveredState;
+use tenure_disk::{Disk, DiskError, SnapshotFiles, SnapshotOutcome};
 
 pub(crate) fn id(slot: u64) -> SnapshotId {
     let hash = slot * 0x0101_0101;
@@ -23,12 +23,12 @@ fn chunks(slot: u64) -> Vec<Vec<u8>> {
 }
 
 /// Writes the snapshot of `slot`.
-pub(crate) fn keep(keeper: &mut SnapshotFiles, slot: u64) -> Kept {
+pub(crate) fn keep(keeper: &mut SnapshotFiles, slot: u64) -> SnapshotOutcome {
     keep_with(keeper, slot, &[])
 }
 
 /// Writes the snapshot of `slot`, and keeps some snapshots that are older than the two newest.
-fn keep_with(keeper: &mut SnapshotFiles, slot: u64, older: &[SnapshotId]) -> Kept {
+fn keep_with(keeper: &mut SnapshotFiles, slot: u64, older: &[SnapshotId]) -> SnapshotOutcome {
     let chunks = chunks(slot);
     for (index, chunk) in (0..).zip(&chunks) {
         keeper.chunk(Slot::new(slot), index, chunk).unwrap();
@@ -55,7 +55,7 @@ pub(crate) fn truncate(
 /// Opens the directory and checks the chunks of its newest snapshot. Also returns that snapshot.
 pub(crate) fn open_all(
     dir: &Path,
-) -> Result<(Disk, SnapshotFiles, Recovered, Option<SnapshotId>), DiskError> {
+) -> Result<(Disk, SnapshotFiles, RecoveredState, Option<SnapshotId>), DiskError> {
     let mut opening = begin(dir)?;
     let newest = opening.newest();
     let mut read = Vec::new();
@@ -96,7 +96,7 @@ fn what_a_snapshot_stands_for_goes_and_the_rest_is_recovered() {
     let dir = TempDir::new().unwrap();
     let (mut disk, mut keeper) = written(dir.path(), 60);
     let before = names(dir.path(), "wal").len();
-    assert!(matches!(keep(&mut keeper, 30), Kept::Durable));
+    assert!(matches!(keep(&mut keeper, 30), SnapshotOutcome::Durable));
     assert!(truncate(&mut disk, &mut keeper, 30, 30));
     assert!(!truncate(&mut disk, &mut keeper, 30, 30), "once is enough");
     let superblock = disk.superblock().unwrap();
@@ -117,7 +117,7 @@ fn what_a_snapshot_stands_for_goes_and_the_rest_is_recovered() {
     // The same works again.
     put(&mut disk, 1, &accepted(61, 3000)).unwrap();
     for slot in [45, 60] {
-        assert!(matches!(keep(&mut keeper, slot), Kept::Durable));
+        assert!(matches!(keep(&mut keeper, slot), SnapshotOutcome::Durable));
     }
     assert!(truncate(&mut disk, &mut keeper, 45, 60));
     assert_eq!(names(dir.path(), "snap").len(), 2, "the two newest stay");
@@ -167,14 +167,17 @@ fn a_snapshot_of_which_chunks_are_missing_is_given_up() {
     };
     for indices in [&[][..], &[0, 1], &[1, 2], &[0, 2], &[0, 2, 1]] {
         assert!(
-            matches!(begun(&mut keeper, indices), Kept::GivenUp(_)),
+            matches!(begun(&mut keeper, indices), SnapshotOutcome::GivenUp(_)),
             "{indices:?}"
         );
         assert!(names(dir.path(), "tmp").is_empty(), "{indices:?}");
     }
     // A new snapshot replaces the unfinished one and succeeds.
     keeper.chunk(Slot::new(4), 0, b"chunk").unwrap();
-    assert!(matches!(begun(&mut keeper, &[0, 1, 2]), Kept::Durable));
+    assert!(matches!(
+        begun(&mut keeper, &[0, 1, 2]),
+        SnapshotOutcome::Durable
+    ));
     assert!(names(dir.path(), "tmp").is_empty());
     assert_eq!(names(dir.path(), "snap"), [format!("{}.snap", id(5))]);
 }

@@ -1,4 +1,4 @@
-use super::{DRAIN_TICKS, Ticks};
+use super::{DRAIN_TICKS, PauseDetector};
 use std::time::Duration;
 use tenure_core::base::time::HostTime;
 
@@ -8,7 +8,7 @@ fn at(ms: u64) -> HostTime {
 
 #[test]
 fn a_thread_that_runs_reads_requests_when_they_arrive() {
-    let mut ticks = Ticks::new(at(0));
+    let mut ticks = PauseDetector::new(at(0));
     ticks.tick(at(250));
     ticks.tick(at(900));
     assert_eq!(ticks.earliest_arrival(at(1_000)), at(1_000));
@@ -16,7 +16,7 @@ fn a_thread_that_runs_reads_requests_when_they_arrive() {
 
 #[test]
 fn what_is_read_after_a_pause_is_as_old_as_the_pause() {
-    let mut ticks = Ticks::new(at(0));
+    let mut ticks = PauseDetector::new(at(0));
     ticks.tick(at(250));
     assert_eq!(ticks.earliest_arrival(at(60_000)), at(250));
     let mut now = 60_000;
@@ -31,7 +31,7 @@ fn what_is_read_after_a_pause_is_as_old_as_the_pause() {
 
 #[test]
 fn a_second_pause_does_not_hide_the_first() {
-    let mut ticks = Ticks::new(at(0));
+    let mut ticks = PauseDetector::new(at(0));
     ticks.tick(at(60_000));
     ticks.tick(at(62_000));
     assert_eq!(ticks.earliest_arrival(at(62_000)), at(2_000));
@@ -39,7 +39,7 @@ fn a_second_pause_does_not_hide_the_first() {
 
 #[test]
 fn an_overloaded_thread_dates_requests_back_by_one_gap() {
-    let mut ticks = Ticks::new(at(0));
+    let mut ticks = PauseDetector::new(at(0));
     (1..=30).for_each(|number| ticks.tick(at(number * 2_000)));
     assert_eq!(ticks.earliest_arrival(at(60_000)), at(58_000));
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tenure_core::base::time::HostTime;
 use tenure_core::base::values::quoted;
 use tenure_core::config::{ConfigVersion, KeyHash};
-use tenure_core::node::View;
+use tenure_core::node::NodeView;
 use tenure_rt::clock;
 
 /// How often the keys are checked if no user changes.
@@ -16,15 +16,15 @@ const DAY: Duration = Duration::from_hours(24);
 
 /// Which API keys were announced, and when.
 #[derive(Debug, Default)]
-pub(super) struct ApiKeys {
+pub(super) struct KeyExpiryWarnings {
     look_at: HostTime,
     seen: Option<ConfigVersion>,
     told: BTreeMap<KeyHash, HostTime>,
 }
 
-impl ApiKeys {
+impl KeyExpiryWarnings {
     /// Sets the metric `ends` to the end of the first key. The leader also logs each key that expires soon, once a day.
-    pub(super) fn look(&mut self, view: &View<'_>, now: HostTime, ends: &IntGauge) {
+    pub(super) fn look(&mut self, view: &NodeView<'_>, now: HostTime, ends: &IntGauge) {
         let shared = view.machine.shared();
         let mark = Some(shared.mark());
         if now < self.look_at && mark == self.seen {

@@ -1,10 +1,10 @@
 //! Writes the log target `audit`: refusals, what clients with the token key did, and changes of users.
 
-use crate::log_rate_limit::Seldom;
+use crate::log_rate_limit::LogRateLimiter;
 use tenure_core::base::ids::{ChangeId, TraceId};
 use tenure_core::base::time::HostTime;
-use tenure_core::config::{AppliedChange, Change, Right, Shared};
-use tenure_core::node::output::{Audited, DeniedTarget, Finding, Forbidden};
+use tenure_core::config::{AppliedChange, Change, Right, SharedConfig};
+use tenure_core::node::output::{AuditReason, AuditRecord, DeniedTarget, Forbidden};
 use tenure_core::protocol::key::{Key, locks_text};
 use tracing::field::display;
 use tracing::{Level, enabled};
@@ -13,21 +13,23 @@ use tracing::{Level, enabled};
 /// the token key can take thousands of locks a second, and their lines would push all others out of
 /// the log's buffer. The lines for changes of users have no limit.
 #[derive(Debug, Default)]
-pub(super) struct Audit {
-    refusals: Seldom,
+pub(super) struct AuditLog {
+    refusals: LogRateLimiter,
     /// For requests that were allowed, so that refusals push none of them out.
-    others: Seldom,
+    others: LogRateLimiter,
     /// The last change of the shared configuration that was told of.
     configured: Option<ChangeId>,
 }
 
-impl Audit {
-    pub(super) fn tell(&self, audited: &Audited, now: HostTime) {
+impl AuditLog {
+    pub(super) fn tell(&self, audited: &AuditRecord, now: HostTime) {
         let lines = match audited.finding {
-            Finding::Refused(_) | Finding::Waived(_) | Finding::Unknown(_) => &self.refusals,
+            AuditReason::Refused(_) | AuditReason::Waived(_) | AuditReason::Unknown(_) => {
+                &self.refusals
+            }
             // The log's level omits these lines, so none of them counts as left out.
-            Finding::Allowed { .. } if !enabled!(target: "audit", Level::INFO) => return,
-            Finding::Allowed { .. } => &self.others,
+            AuditReason::Allowed { .. } if !enabled!(target: "audit", Level::INFO) => return,
+            AuditReason::Allowed { .. } => &self.others,
         };
         if let Some(untold) = lines.tell(now) {
             tell_rest(untold);
@@ -36,7 +38,7 @@ impl Audit {
     }
 
     /// Tells of the changes of users since the last time.
-    pub(super) fn changed(&mut self, shared: &Shared) {
+    pub(super) fn changed(&mut self, shared: &SharedConfig) {
         for past in self.untold(shared) {
             changed(shared, past);
         }
@@ -46,7 +48,7 @@ impl Audit {
     /// were told when they were made.
     fn untold<'a>(
         &mut self,
-        shared: &'a Shared,
+        shared: &'a SharedConfig,
     ) -> impl Iterator<Item = &'a AppliedChange> + use<'a> {
         let newest = shared.mark().change;
         let told = self.configured.replace(newest);
@@ -68,15 +70,15 @@ fn tell_rest(untold: u64) {
     }
 }
 
-fn line(audited: &Audited) {
+fn line(audited: &AuditRecord) {
     let from = audited.from.map(display);
     let request = (audited.trace != TraceId::default()).then(|| display(audited.trace));
     let (user, verb, lock, zone) = match &audited.finding {
-        Finding::Refused(it) | Finding::Waived(it) => {
+        AuditReason::Refused(it) | AuditReason::Waived(it) => {
             (Some(&it.user), Some(&it.verb), lock_of(it), Some(&it.zone))
         }
-        Finding::Unknown(_) => (None, None, None, None),
-        Finding::Allowed {
+        AuditReason::Unknown(_) => (None, None, None, None),
+        AuditReason::Allowed {
             user,
             verb,
             lock,
@@ -85,13 +87,13 @@ fn line(audited: &Audited) {
     };
     let (verb, lock) = (verb.map(|verb| verb.name()), lock.map(Key::to_string));
     let what = match &audited.finding {
-        Finding::Refused(forbidden) => format!("refused: {forbidden}"),
-        Finding::Waived(forbidden) if forbidden.user == "anonymous" => {
+        AuditReason::Refused(forbidden) => format!("refused: {forbidden}"),
+        AuditReason::Waived(forbidden) if forbidden.user == "anonymous" => {
             "allowed without an API key, which a port with TLS requires".to_owned()
         }
-        Finding::Waived(why) => format!("allowed, but refused once rights are on: {why}"),
-        Finding::Unknown(why) => format!("refused: {why}"),
-        Finding::Allowed { .. } => {
+        AuditReason::Waived(why) => format!("allowed, but refused once rights are on: {why}"),
+        AuditReason::Unknown(why) => format!("refused: {why}"),
+        AuditReason::Allowed { .. } => {
             return tracing::info!(target: "audit", user, from, verb, lock, zone, request, "allowed");
         }
     };
@@ -110,7 +112,7 @@ const fn lock_of(forbidden: &Forbidden) -> Option<&Key> {
 }
 
 /// Logs a change of users. Every server does so.
-fn changed(shared: &Shared, past: &AppliedChange) {
+fn changed(shared: &SharedConfig, past: &AppliedChange) {
     let may = |right: &Right| {
         let zone = right.zone.and_then(|zone| shared.zones().get(&zone));
         let zone = zone.map_or("all zones", |zone| &zone.name);
@@ -148,20 +150,20 @@ fn changed(shared: &Shared, past: &AppliedChange) {
 
 #[cfg(test)]
 mod tests {
-    use super::Audit;
+    use super::AuditLog;
     use tenure_core::base::ids::{ClusterId, NodeId, Slot, TraceId};
     use tenure_core::base::time::{ClusterTime, HostTime};
-    use tenure_core::config::{Change, Enforcement, Member, Shared, Verb};
-    use tenure_core::node::output::{Audited, Finding};
+    use tenure_core::config::{Change, Enforcement, Member, SharedConfig, Verb};
+    use tenure_core::node::output::{AuditReason, AuditRecord};
 
     /// No log is written in this test, as with a level of `warn`.
     #[test]
     fn lines_that_the_level_of_the_log_omits_do_not_count_as_left_out() {
-        let audit = Audit::default();
-        let allowed = Audited {
+        let audit = AuditLog::default();
+        let allowed = AuditRecord {
             from: None,
             trace: TraceId::default(),
-            finding: Finding::Allowed {
+            finding: AuditReason::Allowed {
                 user: "root".to_owned(),
                 verb: Verb::Admin,
                 lock: None,
@@ -181,9 +183,9 @@ mod tests {
             node: NodeId::new(1),
             ..Member::default()
         };
-        let shared = Shared::genesis(ClusterId([1; 16]), vec![member]);
+        let shared = SharedConfig::genesis(ClusterId([1; 16]), vec![member]);
         let mut shared = shared.expect("one member is a cluster");
-        let (mut audit, mut slots) = (Audit::default(), 1..);
+        let (mut audit, mut slots) = (AuditLog::default(), 1..);
         let mut told = |changes: usize| {
             for slot in slots.by_ref().take(changes) {
                 let change =

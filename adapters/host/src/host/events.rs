@@ -1,18 +1,18 @@
 //! Turns the events of the node into log lines, metrics and the published configuration.
 
-use super::{Host, Status, Steps};
+use super::{Host, NodeInterface, Status};
 use crate::log::Log;
 use crate::peers::Peers;
 use std::time::Duration;
 use tenure_core::base::ids::{Ballot, NodeId, Slot, TraceId};
 use tenure_core::base::level::Level;
 use tenure_core::config::{Config, Membership};
-use tenure_core::node::View;
-use tenure_core::node::output::{Guessed, OperatorEvent};
+use tenure_core::node::NodeView;
+use tenure_core::node::output::{BadProofTarget, OperatorEvent};
 use tenure_core::protocol::key::Key;
 use tenure_rt::clock;
 
-impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
+impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
     pub(super) fn configured(&mut self, config: Config) {
         let shared = config.shared();
         self.callers.metrics.zones.know(shared);
@@ -98,7 +98,7 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
 
 /// Logs the level of the machine, unless it was `logged` already. It is not known before the first
 /// entry, and outdated while the log is applied again.
-pub(super) fn log_level(logged: &mut Option<Level>, view: &View<'_>) {
+pub(super) fn log_level(logged: &mut Option<Level>, view: &NodeView<'_>) {
     let is_current = view.applied > Slot::default() && view.applied == view.decided;
     let level = view.machine.level();
     if is_current && logged.replace(level) != Some(level) {
@@ -127,13 +127,13 @@ fn decided(slot: Slot, took: Duration, traces: &[TraceId]) {
 }
 
 /// Logs wrong tokens or secrets, which may be guesses of an attacker.
-fn guessed(of: &Guessed, times: u64) {
+fn guessed(of: &BadProofTarget, times: u64) {
     match of {
-        Guessed::Grant { key, fence } => {
+        BadProofTarget::Grant { key, fence } => {
             let lock = key.to_string();
             tracing::warn!(lock, %fence, times, "a client sent a wrong token for a lock");
         }
-        Guessed::Session(session) => {
+        BadProofTarget::Session(session) => {
             tracing::warn!(%session, times, "a client sent a wrong secret for a session");
         }
     }

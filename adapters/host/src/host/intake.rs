@@ -1,14 +1,14 @@
 //! Takes the inputs of one round from the inbox, up to a fixed cost for peers and for callers
 //! (rule 52).
 
-use super::{Host, LEAVE_PATIENCE, Steps};
+use super::{Host, LEAVE_PATIENCE, NodeInterface};
 use crate::log::Log;
 use crate::metrics::as_gauge;
-use crate::node_sender::{FromCaller, FromPeer};
+use crate::node_sender::{CallerEvent, PeerEvent};
 use crate::peers::Peers;
 use tenure_core::base::ids::Tag;
 use tenure_core::base::time::HostTime;
-use tenure_core::machine::OlderCount;
+use tenure_core::machine::OldTokenCount;
 use tenure_core::node::input::Input;
 use tenure_core::replica::message::Message;
 use tenure_rt::clock;
@@ -45,7 +45,7 @@ struct Intake {
     gone: Vec<Input>,
 }
 
-impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
+impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
     pub(super) fn take_from_peers(&mut self) {
         let mut cost = 0;
         while cost < ROUND_COST_MAX {
@@ -59,9 +59,9 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
     }
 
     /// Returns the cost of the event.
-    fn on_peer_event(&mut self, event: FromPeer) -> usize {
+    fn on_peer_event(&mut self, event: PeerEvent) -> usize {
         match event {
-            FromPeer::Said(from, boot, message) => {
+            PeerEvent::Said(from, boot, message) => {
                 let cost = cost_of(&message);
                 self.inputs.push(Input::Peer {
                     from,
@@ -70,14 +70,14 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
                 });
                 return cost;
             }
-            FromPeer::Link(peer, up) => self.inputs.push(Input::Link { peer, up }),
-            FromPeer::Stop => {
+            PeerEvent::Link(peer, up) => self.inputs.push(Input::Link { peer, up }),
+            PeerEvent::Stop => {
                 // A leader first transfers its leadership, if another server can take over soon.
                 self.inputs.push(Input::Stop);
                 self.leaving = Some(clock::now().plus(LEAVE_PATIENCE));
                 self.stays = false;
             }
-            FromPeer::Fail(why) => {
+            PeerEvent::Fail(why) => {
                 self.stopping = true;
                 self.failed = Some(why);
             }
@@ -110,22 +110,22 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
     }
 
     /// Whether an event waits for the backlog, and with it all later ones.
-    fn must_wait(&self, event: &FromCaller) -> bool {
+    fn must_wait(&self, event: &CallerEvent) -> bool {
         match event {
-            FromCaller::Request(..) => self.backlog.len() >= BACKLOG_MAX,
+            CallerEvent::Request(..) => self.backlog.len() >= BACKLOG_MAX,
             // They come after all earlier requests.
-            FromCaller::Secrets(..) | FromCaller::Age(..) => !self.backlog.is_empty(),
-            FromCaller::Open(..)
-            | FromCaller::Gone { .. }
-            | FromCaller::Drained(_)
-            | FromCaller::Close(_) => false,
+            CallerEvent::Secrets(..) | CallerEvent::Age(..) => !self.backlog.is_empty(),
+            CallerEvent::Open(..)
+            | CallerEvent::Gone { .. }
+            | CallerEvent::Drained(_)
+            | CallerEvent::Close(_) => false,
         }
     }
 
-    fn on_caller_event(&mut self, event: FromCaller, intake: &mut Intake) {
+    fn on_caller_event(&mut self, event: CallerEvent, intake: &mut Intake) {
         match event {
-            FromCaller::Open(conn, replies) => self.callers.open(conn, replies),
-            FromCaller::Request(tag, request, _place) => {
+            CallerEvent::Open(conn, replies) => self.callers.open(conn, replies),
+            CallerEvent::Request(tag, request, _place) => {
                 if !self.callers.asked(tag, &request, intake.now) {
                     return;
                 }
@@ -136,27 +136,29 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
                     self.backlog.push(tag, request);
                 }
             }
-            FromCaller::Gone { tag, returns } => {
+            CallerEvent::Gone { tag, returns } => {
                 if let Some(asked) = self.callers.gone(tag, returns) {
                     self.on_gone((tag, asked), returns, intake);
                 }
             }
-            FromCaller::Drained(conn) => self.inputs.extend(self.callers.drained(conn)),
-            FromCaller::Close(conn) => {
+            CallerEvent::Drained(conn) => self.inputs.extend(self.callers.drained(conn)),
+            CallerEvent::Close(conn) => {
                 if let Some(request) = self.callers.close(conn) {
                     self.on_gone(request, false, intake);
-                    self.from_caller = Some(FromCaller::Close(conn));
+                    self.from_caller = Some(CallerEvent::Close(conn));
                 } else if !self.backlog.defer_closed(conn) {
                     self.inputs.push(Input::Closed { conn });
                 }
             }
-            FromCaller::Secrets(secrets, authorities) => {
+            CallerEvent::Secrets(secrets, authorities) => {
                 self.inputs.push(Input::Secrets {
                     secrets,
                     authorities,
                 });
             }
-            FromCaller::Age(than, tell) => self.asked_age.push((than.map(OlderCount::new), tell)),
+            CallerEvent::Age(than, tell) => {
+                self.asked_age.push((than.map(OldTokenCount::new), tell))
+            }
         }
     }
 

@@ -1,22 +1,22 @@
 //! Snapshots, truncation and disk space, in the host's loop.
 
-use super::{Host, HostError, Steps, disk};
-use crate::log::{Kept, Log};
+use super::{Host, HostError, NodeInterface, disk};
+use crate::log::{Log, SnapshotOutcome};
 use crate::peers::Peers;
 use crate::snapshot_thread::{JobResult, SnapshotJob};
 use bytes::Bytes;
 use tenure_core::base::ids::{Slot, SnapshotId};
-use tenure_core::node::input::{Input, Space};
-use tenure_core::node::output::Received;
+use tenure_core::node::input::{DiskSpace, Input};
+use tenure_core::node::output::SnapshotRestorePlan;
 
-impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
+impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
     /// Passes a chunk to the snapshot thread. If the thread can't take it, the chunk is dropped,
     /// and the end of the snapshot reports the failure.
     pub(super) fn store_chunk(
         &mut self,
         (slot, index): (Slot, u32),
         bytes: Bytes,
-        received: Option<Received>,
+        received: Option<SnapshotRestorePlan>,
     ) {
         let chunk = SnapshotJob::Chunk(slot, index, bytes, received.map(Box::new));
         if !self.snapshots.begin(chunk) {
@@ -44,19 +44,19 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
                 JobResult::Stored(slot, index) => {
                     self.inputs.push(Input::ChunkStored { slot, index });
                 }
-                JobResult::Kept(id, Kept::Durable) => {
+                JobResult::Kept(id, SnapshotOutcome::Durable) => {
                     tracing::info!(%id, "a snapshot was stored");
                     self.inputs.push(Input::SnapshotDurable { id });
                 }
-                JobResult::Kept(id, Kept::Restored(machine)) => {
+                JobResult::Kept(id, SnapshotOutcome::Restored(machine)) => {
                     tracing::info!(%id, "a snapshot from another server was stored");
                     self.inputs.push(Input::SnapshotRestored { id, machine });
                 }
-                JobResult::Kept(id, Kept::Bad(why)) => {
+                JobResult::Kept(id, SnapshotOutcome::Bad(why)) => {
                     tracing::warn!(%id, %why, "another server sent a snapshot that does not match its id");
                     self.inputs.push(Input::SnapshotBad { id });
                 }
-                JobResult::Kept(id, Kept::GivenUp(why)) => {
+                JobResult::Kept(id, SnapshotOutcome::GivenUp(why)) => {
                     tracing::warn!(%id, %why, "a snapshot could not be stored: trying again");
                     self.inputs.push(Input::SnapshotFailed { id });
                 }
@@ -89,7 +89,7 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
             self.sync_appended()?;
         }
         if self.waits_for_room {
-            space = Space::Full;
+            space = DiskSpace::Full;
         }
         if space == self.space {
             return Ok(());
@@ -97,12 +97,12 @@ impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
         self.space = space;
         self.metrics.room(space);
         match space {
-            Space::Enough => tracing::info!("the disk has free space again"),
-            Space::Low => tracing::error!(
+            DiskSpace::Enough => tracing::info!("the disk has free space again"),
+            DiskSpace::Low => tracing::error!(
                 "the disk is full: this server refuses new locks and sessions, and finishes the rest while the \
                  emergency segment lasts; free space"
             ),
-            Space::Full => tracing::error!(
+            DiskSpace::Full => tracing::error!(
                 "the emergency segment is full too: this server accepts no changes and no clients; free space"
             ),
         }

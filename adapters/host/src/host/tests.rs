@@ -3,12 +3,12 @@
 use super::Host;
 use super::intake::{CALLER_EVENTS_MAX, ROUND_COST_MAX};
 use crate::SyncMode;
-use crate::tests::{Disk, Rig, Script, Words, caller, request, start_with, test};
+use crate::tests::{Disk, RecordingPeers, Rig, Script, caller, request, start_with, test};
 use std::time::Duration;
 use tenure_core::base::ids::{Boot, Epoch, NodeId, SessionId, TraceId, ZoneId};
 use tenure_core::node::Secrets;
-use tenure_core::node::input::{Ask, Input, Request};
-use tenure_core::node::output::Halt;
+use tenure_core::node::input::{ClientRequest, Input, Request};
+use tenure_core::node::output::HaltReason;
 use tenure_core::replica::message::{Message, Proposal};
 use tenure_rt::{clock, spawn};
 
@@ -20,7 +20,7 @@ fn a_halted_host_goes_when_its_last_sync_ends_between_two_of_its_steps() {
         let rig = start_with(SyncMode::Thread, true, None, |mut host| {
             spawn(async move {
                 let epoch = Epoch::new(2);
-                host.halt(Halt::Role { epoch })?;
+                host.halt(HaltReason::Role { epoch })?;
                 host.sync_group(None)?;
                 assert!(!host.may_go(), "its disk is busy");
                 host.syncer.ended().await;
@@ -49,7 +49,7 @@ fn a_query_about_age_is_answered_by_an_idle_server() {
 }
 
 /// A host whose loop does not run.
-fn stopped() -> (Rig, Host<Script, Disk, Words>) {
+fn stopped() -> (Rig, Host<Script, Disk, RecordingPeers>) {
     let mut kept = None;
     let rig = start_with(SyncMode::Inline, false, None, |host| {
         kept = Some(host);
@@ -59,7 +59,7 @@ fn stopped() -> (Rig, Host<Script, Disk, Words>) {
 }
 
 /// The inputs of each round, until there are none.
-fn rounds(host: &mut Host<Script, Disk, Words>) -> Vec<Vec<String>> {
+fn rounds(host: &mut Host<Script, Disk, RecordingPeers>) -> Vec<Vec<String>> {
     let name = |input| match input {
         Input::Request { tag, .. } => format!("request {}", tag.request),
         Input::Gone { tag, .. } => format!("gone {}", tag.request),
@@ -82,7 +82,7 @@ fn a_renewal_and_another_zone_overtake_a_flood_that_keeps_its_order() {
         let (rig, mut host) = stopped();
         let conn = caller(&rig).await;
         let (zone, session) = (ZoneId::new(1), SessionId::new(1));
-        let ask = Ask::KeepAlive { session };
+        let ask = ClientRequest::KeepAlive { session };
         let quiet = [Request { zone, ..request() }, Request { ask, ..request() }];
         let all = (0..4000).map(|_| request()).chain(quiet);
         for (number, request) in (0..).zip(all) {
@@ -114,7 +114,7 @@ fn a_flood_that_is_refused_leaves_room_for_a_renewal_and_another_zone() {
         };
         while is_taken(request()) {}
         let (zone, session) = (ZoneId::new(1), SessionId::new(1));
-        let ask = Ask::KeepAlive { session };
+        let ask = ClientRequest::KeepAlive { session };
         assert!(is_taken(Request { zone, ..request() }));
         assert!(is_taken(Request { ask, ..request() }));
         rounds(&mut host);

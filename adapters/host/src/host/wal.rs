@@ -1,6 +1,6 @@
 //! The log and the superblock, in the host's loop: append, seal, sync, promise, load.
 
-use super::{Host, HostError, Steps, disk};
+use super::{Host, HostError, NodeInterface, disk};
 use crate::log::{Appended, DiskJob, Log};
 use crate::peers::Peers;
 use crate::snapshot_thread::SnapshotJob;
@@ -22,7 +22,7 @@ pub(super) enum SuperblockChange {
     Level(Level),
 }
 
-impl<N: Steps, L: Log, P: Peers> Host<N, L, P> {
+impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
     /// Begins to write a promise, a level or a truncation, one at a time (rule 4). A truncation begins
     /// only when its thread is idle, so that the next promise waits for its four syncs at most, and
     /// not during a load, which may need its segments.

@@ -12,8 +12,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tenure_core::base::ids::ZoneId;
 use tenure_core::base::time::HostTime;
-use tenure_core::machine::Contended;
-use tenure_core::node::View;
+use tenure_core::machine::ContendedLock;
+use tenure_core::node::NodeView;
 use tenure_core::query::QueueView;
 use tenure_rt::{clock, lock};
 
@@ -23,7 +23,7 @@ const PAUSE: Duration = Duration::from_secs(5);
 const SCRAPED: Duration = Duration::from_secs(150);
 
 #[derive(Debug, Default)]
-pub(crate) struct Sampled {
+pub(crate) struct SampledMetrics {
     /// When the metrics were last scraped: nanoseconds of the clock, or zero.
     scraped: AtomicU64,
     /// The latest sample, and when it was collected.
@@ -33,11 +33,11 @@ pub(crate) struct Sampled {
 /// The locks and queues that are shown, each with the name of its zone.
 #[derive(Debug, Default)]
 struct Sample {
-    locks: Vec<(String, Contended)>,
+    locks: Vec<(String, ContendedLock)>,
     queues: Vec<(String, QueueView)>,
 }
 
-impl Sampled {
+impl SampledMetrics {
     pub(super) fn new(registry: &Registry) -> Arc<Self> {
         let (locks, queues) = (ContentionGauge::new(), QueueGauges::new());
         let metrics = queues.collectors().chain([locks.collector()]).collect();
@@ -52,7 +52,7 @@ impl Sampled {
     }
 
     /// Collects a sample if that is due.
-    pub(crate) fn see(&self, view: &View<'_>, now: HostTime) {
+    pub(crate) fn see(&self, view: &NodeView<'_>, now: HostTime) {
         if view.role != "leader" {
             // Another server reports them as leader.
             *lock(&self.seen) = None;
@@ -85,7 +85,7 @@ impl Sampled {
 }
 
 impl Sample {
-    fn of(view: &View<'_>) -> Self {
+    fn of(view: &NodeView<'_>) -> Self {
         let name = |zone: ZoneId| {
             let zone = view.machine.shared().zones().get(&zone);
             zone.map_or_else(String::new, |it| it.name.clone())

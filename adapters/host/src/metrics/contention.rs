@@ -4,7 +4,7 @@
 use super::{VALID, as_gauge};
 use prometheus::core::Collector;
 use prometheus::{IntGaugeVec, Opts};
-use tenure_core::machine::Contended;
+use tenure_core::machine::ContendedLock;
 
 /// How many locks are shown.
 pub(super) const SHOWN: usize = 10;
@@ -25,7 +25,7 @@ impl ContentionGauge {
     }
 
     /// Sets the metric to these locks, each with the name of its zone.
-    pub(super) fn show(&self, locks: &[(String, Contended)]) {
+    pub(super) fn show(&self, locks: &[(String, ContendedLock)]) {
         self.0.reset();
         for (zone, lock) in locks {
             let holder = String::from_utf8_lossy(&lock.holder);

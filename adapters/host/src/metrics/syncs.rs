@@ -16,12 +16,12 @@ const HUNG: Duration = Duration::from_secs(1);
 
 /// The metrics for the duration of syncs.
 #[derive(Clone, Debug)]
-pub(crate) struct Syncs {
+pub(crate) struct SyncMetrics {
     times: Histogram,
     recent: Arc<RecentSyncs>,
 }
 
-impl Syncs {
+impl SyncMetrics {
     pub(super) fn new(registry: &Registry) -> Self {
         let help = "Time of a sync of the log.";
         let times = durations(registry, "tenure_log_sync_duration_seconds", help);

@@ -8,8 +8,8 @@ use super::{LONG, VALID, counters, shown};
 use prometheus::{Histogram, HistogramOpts, HistogramVec, IntCounter, Registry};
 use std::collections::BTreeMap;
 use tenure_core::base::ids::ZoneId;
-use tenure_core::config::Shared;
-use tenure_core::machine::{Ended, What};
+use tenure_core::config::SharedConfig;
+use tenure_core::machine::{EndedGrant, LockEventKind};
 
 /// The metrics of a zone.
 #[derive(Clone, Debug)]
@@ -21,7 +21,7 @@ struct ZoneMetrics {
 /// The metrics of all zones. The series of a zone are made when the configuration names it, so that
 /// counting needs no lookup by name.
 #[derive(Debug)]
-pub(crate) struct Zones {
+pub(crate) struct PerZoneMetrics {
     waits: HistogramVec,
     holds: HistogramVec,
     known: BTreeMap<ZoneId, ZoneMetrics>,
@@ -34,7 +34,7 @@ pub(crate) struct Zones {
     killed: IntCounter,
 }
 
-impl Zones {
+impl PerZoneMetrics {
     pub(super) fn new(registry: &Registry) -> Self {
         let histogram = |name, help| {
             let buckets = HistogramOpts::new(name, help).buckets(LONG.to_vec());
@@ -44,7 +44,7 @@ impl Zones {
             || Histogram::with_opts(HistogramOpts::new("nowhere", "Not exported.")).expect(VALID);
         let help = "Ended grants, by how they ended.";
         let ended = counters(registry, "tenure_grants_ended_total", help, "how");
-        let ended = |what: What| ended.with_label_values(&[what.name()]);
+        let ended = |what: LockEventKind| ended.with_label_values(&[what.name()]);
         Self {
             waits: histogram(
                 "tenure_line_wait_duration_seconds",
@@ -59,16 +59,16 @@ impl Zones {
                 waits: nowhere(),
                 holds: nowhere(),
             },
-            released: ended(What::Released),
-            replaced: ended(What::Replaced),
-            expired: ended(What::Expired),
-            forced: ended(What::Forced),
-            killed: ended(What::Killed),
+            released: ended(LockEventKind::Released),
+            replaced: ended(LockEventKind::Replaced),
+            expired: ended(LockEventKind::Expired),
+            forced: ended(LockEventKind::Forced),
+            killed: ended(LockEventKind::Killed),
         }
     }
 
     /// Makes the series of the zones in the configuration.
-    pub(crate) fn know(&mut self, shared: &Shared) {
+    pub(crate) fn know(&mut self, shared: &SharedConfig) {
         for (id, zone) in shared.zones() {
             self.known.entry(*id).or_insert_with(|| ZoneMetrics {
                 waits: self.waits.with_label_values(&[&zone.name]),
@@ -86,21 +86,21 @@ impl Zones {
         &self.of(zone).waits
     }
 
-    pub(crate) fn ended(&self, ended: &Ended) {
+    pub(crate) fn ended(&self, ended: &EndedGrant) {
         self.of(ended.zone).holds.observe(ended.held.as_secs_f64());
         match ended.what {
-            What::Released => self.released.inc(),
-            What::Replaced => self.replaced.inc(),
-            What::Expired => self.expired.inc(),
-            What::Forced => self.forced.inc(),
-            What::Killed => self.killed.inc(),
-            What::Waits
-            | What::Left
-            | What::Granted
-            | What::Converted
-            | What::Revoked
-            | What::Freed
-            | What::Written => {}
+            LockEventKind::Released => self.released.inc(),
+            LockEventKind::Replaced => self.replaced.inc(),
+            LockEventKind::Expired => self.expired.inc(),
+            LockEventKind::Forced => self.forced.inc(),
+            LockEventKind::Killed => self.killed.inc(),
+            LockEventKind::Waits
+            | LockEventKind::Left
+            | LockEventKind::Granted
+            | LockEventKind::Converted
+            | LockEventKind::Revoked
+            | LockEventKind::Freed
+            | LockEventKind::Written => {}
         }
     }
 }

@@ -1,10 +1,10 @@
 //! A disk that hangs in any of its jobs. The loop goes on, and the node gets each result only when
 //! the job has ended.
 
-use super::{Events, Words};
+use super::{Events, RecordingPeers};
 use crate::{
-    Appended, DiskJob, Group, Host, HostError, HostOptions, Log, Metrics, NodeSender, Steps,
-    SyncMode,
+    Appended, DiskJob, Host, HostError, HostOptions, Log, Metrics, NodeInterface, NodeSender,
+    SealedGroup, SyncMode,
 };
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -17,14 +17,14 @@ use tenure_core::base::time::HostTime;
 use tenure_core::config::Membership;
 use tenure_core::entry::Entry;
 use tenure_core::node::input::Input;
-use tenure_core::node::output::{Halt, Output};
+use tenure_core::node::output::{HaltReason, Output};
 use tenure_core::replica::record::Record;
 use tenure_rt::{lock, select, standby, yield_now};
 
 /// A node that requests what the test asks for, and records the results.
 struct Script(Events, Receiver<Output>);
 
-impl Steps for Script {
+impl NodeInterface for Script {
     fn step(&mut self, _: HostTime, input: Input, out: &mut Vec<Output>) {
         match input {
             Input::Link { up: true, .. } => {
@@ -73,7 +73,7 @@ impl Disk {
     }
 }
 
-impl Group for DiskJob<()> {
+impl SealedGroup for DiskJob<()> {
     fn sync(self) -> io::Result<()> {
         self()
     }
@@ -170,7 +170,7 @@ fn run<F: Future<Output = ()> + Send>(
         lacks_segment: Arc::clone(&disk.lacks_segment),
     });
     let node = Script(events.clone(), wants);
-    let host = Host::new(node, disk, Words(events), inbox, options);
+    let host = Host::new(node, disk, RecordingPeers(events), inbox, options);
     let ran = standby::block_on(async {
         select! { biased;
             ended = host.run() => Some(ended),
@@ -289,7 +289,7 @@ fn a_truncation_waits_for_a_promise_a_level_and_a_load() {
 fn a_server_of_another_role_waits_for_its_promise() {
     let ended = run(async |rig| {
         let epoch = Epoch::new(2);
-        let reason = Halt::Role { epoch };
+        let reason = HaltReason::Role { epoch };
         rig.round([output("promise"), Output::Halt { reason }])
             .await;
         rig.round([]).await;

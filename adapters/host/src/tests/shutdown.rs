@@ -6,7 +6,7 @@ use std::io;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tenure_core::base::ids::{ChangeId, Epoch, NodeId, Slot};
-use tenure_core::node::output::Halt;
+use tenure_core::node::output::HaltReason;
 use tenure_rt::{clock, spawn};
 
 /// A host that is asked to stop while its disk is busy with a request.
@@ -77,17 +77,24 @@ fn a_failed_sync_stops_the_server() {
 fn a_halt_that_could_break_a_promise_lets_nothing_out() {
     test(async {
         let slot = Slot::new(3);
-        let rig = start_halting(SyncMode::Inline, false, Some(Halt::Unreadable { slot }));
+        let rig = start_halting(
+            SyncMode::Inline,
+            false,
+            Some(HaltReason::Unreadable { slot }),
+        );
         let conn = caller(&rig).await;
         conn.request(HALTING, request()).expect("there is room");
         let end = rig.end.await.expect("the task lives");
-        assert!(matches!(end, Err(HostError::Halt(Halt::Unreadable { .. }))));
+        assert!(matches!(
+            end,
+            Err(HostError::Halt(HaltReason::Unreadable { .. }))
+        ));
         assert_eq!(rig.events.count("to caller"), 0);
     });
 }
 
 /// A host that gets another role while its last group is being synced.
-async fn changes_role(reason: Halt) -> Rig {
+async fn changes_role(reason: HaltReason) -> Rig {
     let rig = start_halting(SyncMode::Thread, true, Some(reason));
     let conn = caller(&rig).await;
     conn.request(1, request()).expect("there is room");
@@ -103,7 +110,7 @@ fn a_server_of_another_role_answers_and_waits_for_its_disk() {
     test(async {
         let epoch = Epoch::new(2);
         let change = ChangeId::new(7);
-        for reason in [Halt::Role { epoch }, Halt::Removed { change }] {
+        for reason in [HaltReason::Role { epoch }, HaltReason::Removed { change }] {
             let rig = changes_role(reason).await;
             assert_eq!(rig.events.count(&format!("reply {HALTING}")), 1);
             // It still takes input, and does not stop.
@@ -127,7 +134,7 @@ fn a_server_of_another_role_answers_and_waits_for_its_disk() {
 fn a_server_of_another_role_whose_disk_fails_is_not_opened_again() {
     test(async {
         let epoch = Epoch::new(2);
-        let rig = changes_role(Halt::Role { epoch }).await;
+        let rig = changes_role(HaltReason::Role { epoch }).await;
         let broken = io::Error::other("the disk is gone");
         rig.let_sync.send(Err(broken)).expect("the disk lives");
         let end = rig.end.await.expect("the task lives");
@@ -140,7 +147,7 @@ fn a_server_of_another_role_whose_disk_fails_is_not_opened_again() {
 fn a_server_of_another_role_hears_of_all_that_its_disk_was_doing() {
     test(async {
         let epoch = Epoch::new(2);
-        let rig = changes_role(Halt::Role { epoch }).await;
+        let rig = changes_role(HaltReason::Role { epoch }).await;
         rig.is_broken.store(true, Ordering::Relaxed);
         for _ in 0..8 {
             rig.let_sync.send(Ok(())).expect("the disk lives");

@@ -1,9 +1,9 @@
 //! The order of snapshots, truncations and promises: which wait for others, and which never wait.
 
-use super::{Events, Words, Written, test};
+use super::{Events, FakeGroup, RecordingPeers, test};
 use crate::{
-    Appended, DiskJob, Host, HostError, HostOptions, Keeper, Kept, Log, Metrics, NodeSender, Steps,
-    SyncMode,
+    Appended, DiskJob, Host, HostError, HostOptions, Log, Metrics, NodeInterface, NodeSender,
+    SnapshotOutcome, SnapshotStore, SyncMode,
 };
 use bytes::Bytes;
 use std::io;
@@ -12,9 +12,9 @@ use tenure_core::base::ids::{Ballot, Epoch, NodeId, RecordNo, Seed, Slot, Snapsh
 use tenure_core::base::time::HostTime;
 use tenure_core::config::Membership;
 use tenure_core::entry::Entry;
-use tenure_core::machine::{Form, Limits};
+use tenure_core::machine::{Limits, StateScope};
 use tenure_core::node::input::Input;
-use tenure_core::node::output::{Halt, Output, Received};
+use tenure_core::node::output::{HaltReason, Output, SnapshotRestorePlan};
 use tenure_core::replica::record::Record;
 use tenure_rt::spawn;
 
@@ -24,7 +24,7 @@ struct Script {
     wants: Receiver<Output>,
 }
 
-impl Steps for Script {
+impl NodeInterface for Script {
     fn step(&mut self, _: HostTime, input: Input, out: &mut Vec<Output>) {
         match input {
             Input::Flush => out.extend(self.wants.try_iter()),
@@ -47,37 +47,37 @@ impl Steps for Script {
 
 struct Disk {
     events: Events,
-    keeper: Option<Slow>,
+    keeper: Option<GatedSnapshots>,
 }
 
 /// A keeper that finishes each job when the test allows it.
-struct Slow {
+struct GatedSnapshots {
     events: Events,
-    may: Receiver<io::Result<Kept>>,
+    may: Receiver<io::Result<SnapshotOutcome>>,
 }
 
-impl Slow {
-    fn wait(&self, what: &str) -> io::Result<Kept> {
+impl GatedSnapshots {
+    fn wait(&self, what: &str) -> io::Result<SnapshotOutcome> {
         self.events.add(format!("begins {what}"));
         // After the test all jobs end.
-        let kept = self.may.recv().unwrap_or(Ok(Kept::Durable));
+        let kept = self.may.recv().unwrap_or(Ok(SnapshotOutcome::Durable));
         self.events.add(format!("ends {what}"));
         kept
     }
 }
 
-impl Drop for Slow {
+impl Drop for GatedSnapshots {
     fn drop(&mut self) {
         self.events.add("keeper ends");
     }
 }
 
-impl Keeper<Slot> for Slow {
+impl SnapshotStore<Slot> for GatedSnapshots {
     fn chunk(&mut self, _: Slot, index: u32, _: &Bytes) -> io::Result<()> {
         self.wait(&format!("chunk {index}")).map(drop)
     }
 
-    fn receive(&mut self, received: Received) {
+    fn receive(&mut self, received: SnapshotRestorePlan) {
         self.events.add(format!("receives {}", received.id.slot));
     }
 
@@ -85,7 +85,7 @@ impl Keeper<Slot> for Slow {
         self.wait("give up").map(drop)
     }
 
-    fn done(&mut self, _: SnapshotId, _: u32, _: &[SnapshotId]) -> io::Result<Kept> {
+    fn done(&mut self, _: SnapshotId, _: u32, _: &[SnapshotId]) -> io::Result<SnapshotOutcome> {
         self.wait("done")
     }
 
@@ -103,14 +103,14 @@ impl Keeper<Slot> for Slow {
 }
 
 impl Log for Disk {
-    type Group = Written;
+    type Group = FakeGroup;
     type Truncation = Slot;
 
     fn append(&mut self, _: RecordNo, _: &Record) -> io::Result<Appended> {
         Ok(Appended::Yes)
     }
 
-    fn keeper(&mut self) -> Option<Box<dyn Keeper<Slot>>> {
+    fn keeper(&mut self) -> Option<Box<dyn SnapshotStore<Slot>>> {
         Some(Box::new(self.keeper.take()?))
     }
 
@@ -122,8 +122,8 @@ impl Log for Disk {
         self.events.add(format!("truncated {upto}"));
     }
 
-    fn seal(&mut self) -> io::Result<Written> {
-        Ok(Written {
+    fn seal(&mut self) -> io::Result<FakeGroup> {
+        Ok(FakeGroup {
             events: self.events.clone(),
             gate: None,
         })
@@ -148,7 +148,7 @@ struct Rig {
     events: Events,
     sender: NodeSender,
     want: Sender<Output>,
-    may: Sender<io::Result<Kept>>,
+    may: Sender<io::Result<SnapshotOutcome>>,
     end: tenure_rt::JoinHandle<Result<(), HostError>>,
 }
 
@@ -161,7 +161,7 @@ impl Rig {
             events: events.clone(),
             wants,
         };
-        let keeper = Slow {
+        let keeper = GatedSnapshots {
             events: events.clone(),
             may,
         };
@@ -175,7 +175,7 @@ impl Rig {
             sync: SyncMode::Inline,
             metrics: Metrics::default(),
         };
-        let host = Host::new(node, log, Words(events.clone()), inbox, options);
+        let host = Host::new(node, log, RecordingPeers(events.clone()), inbox, options);
         Self {
             events,
             sender,
@@ -194,7 +194,7 @@ impl Rig {
         linked.expect("the host runs");
     }
 
-    fn lets(&self, kept: io::Result<Kept>) {
+    fn lets(&self, kept: io::Result<SnapshotOutcome>) {
         self.may.send(kept).expect("the keeper lives");
     }
 }
@@ -250,7 +250,7 @@ fn a_snapshot_is_written_beside_the_loop() {
         rig.events.wait_for("promised", 1).await;
         assert_eq!(rig.events.count("ends chunk 0"), 0);
         for _ in 0..3 {
-            rig.lets(Ok(Kept::Durable));
+            rig.lets(Ok(SnapshotOutcome::Durable));
         }
         rig.events.wait_for("durable", 1).await;
         let told = rig.events.all();
@@ -268,15 +268,15 @@ fn a_snapshot_that_was_given_up_stops_nothing() {
     test(async {
         let rig = Rig::start();
         rig.wants(vec![chunk(0), done()]).await;
-        rig.lets(Ok(Kept::Durable));
-        rig.lets(Ok(Kept::GivenUp("no room".to_owned())));
+        rig.lets(Ok(SnapshotOutcome::Durable));
+        rig.lets(Ok(SnapshotOutcome::GivenUp("no room".to_owned())));
         rig.events.wait_for("failed", 1).await;
         // The same holds for a chunk for a peer that can't be read.
         let load = || Output::LoadChunk { id: id(), index: 0 };
         rig.wants(vec![load(), load()]).await;
         rig.lets(Err(io::Error::other("rotten")));
         rig.events.wait_for("loaded None", 1).await;
-        rig.lets(Ok(Kept::Durable));
+        rig.lets(Ok(SnapshotOutcome::Durable));
         rig.events.wait_for("loaded Some(b\"it\")", 1).await;
         rig.sender.stop().await;
         assert!(matches!(rig.end.await, Ok(Ok(()))));
@@ -295,11 +295,11 @@ fn a_snapshot_of_a_peer_is_read_back_beside_the_loop() {
         else {
             panic!("it is a chunk");
         };
-        let received = Some(Received {
+        let received = Some(SnapshotRestorePlan {
             id: id(),
             limits: Limits::default(),
             seed: Seed::new(1),
-            form: Form::Full,
+            form: StateScope::Full,
         });
         let first = Output::SnapshotChunk {
             slot,
@@ -309,17 +309,17 @@ fn a_snapshot_of_a_peer_is_read_back_beside_the_loop() {
         };
         rig.wants(vec![first, chunk(1), done()]).await;
         for _ in 0..2 {
-            rig.lets(Ok(Kept::Durable));
+            rig.lets(Ok(SnapshotOutcome::Durable));
         }
         rig.events.wait_for("begins done", 1).await;
         rig.wants(vec![promise(1)]).await;
         rig.events.wait_for("promised", 1).await;
         assert_eq!(rig.events.count("receives 7"), 1, "with its first chunk");
-        rig.lets(Ok(Kept::Restored(Box::default())));
+        rig.lets(Ok(SnapshotOutcome::Restored(Box::default())));
         rig.events.wait_for("restored", 1).await;
         rig.wants(vec![chunk(0), done()]).await;
-        rig.lets(Ok(Kept::Durable));
-        rig.lets(Ok(Kept::Bad("it is none".to_owned())));
+        rig.lets(Ok(SnapshotOutcome::Durable));
+        rig.lets(Ok(SnapshotOutcome::Bad("it is none".to_owned())));
         rig.events.wait_for("bad", 1).await;
         assert_eq!(rig.events.count("durable"), 0);
     });
@@ -330,7 +330,7 @@ fn a_disk_that_fails_under_a_snapshot_stops_the_server() {
     test(async {
         let rig = Rig::start();
         rig.wants(vec![chunk(0), done()]).await;
-        rig.lets(Ok(Kept::Durable));
+        rig.lets(Ok(SnapshotOutcome::Durable));
         rig.lets(Err(io::Error::other("no more")));
         let ended = rig.end.await.expect("it does not panic");
         let said = ended.expect_err("it must not go on").to_string();
@@ -351,8 +351,8 @@ fn a_disk_is_closed_when_no_thread_makes_a_snapshot_there_any_more() {
         rig.wants(vec![chunk(0)]).await;
         rig.events.wait_for("begins chunk 0", 1).await;
         let epoch = Epoch::new(2);
-        let reason = Halt::Role { epoch };
-        rig.lets(Ok(Kept::Durable));
+        let reason = HaltReason::Role { epoch };
+        rig.lets(Ok(SnapshotOutcome::Durable));
         rig.wants(vec![Output::Halt { reason }]).await;
         let end = rig.end.await.expect("the task lives");
         assert!(matches!(end, Err(HostError::Halt(_))), "{end:?}");
@@ -375,14 +375,14 @@ fn a_promise_waits_for_a_truncation_and_the_next_one_for_both() {
         rig.wants(vec![truncate(7)]).await;
         rig.events.wait_for("link", 3).await;
         assert_eq!(rig.events.count("promise 1"), 0);
-        rig.lets(Ok(Kept::Durable));
+        rig.lets(Ok(SnapshotOutcome::Durable));
         // The promise does not wait for the removal of files.
         rig.events.wait_for("promise 1", 1).await;
         rig.events.wait_for("begins tidy", 1).await;
         assert_eq!(rig.events.count("ends tidy"), 0);
-        rig.lets(Ok(Kept::Durable));
+        rig.lets(Ok(SnapshotOutcome::Durable));
         rig.events.wait_for("begins truncate 7", 1).await;
-        rig.lets(Ok(Kept::Durable));
+        rig.lets(Ok(SnapshotOutcome::Durable));
         rig.events.wait_for("truncated 7", 1).await;
         let told = rig.events.all();
         let place = |what: &str| told.iter().position(|event| event == what);
@@ -402,9 +402,9 @@ fn a_truncation_begins_when_nothing_stands_before_it() {
         rig.wants(vec![promise(1)]).await;
         rig.events.wait_for("promised", 1).await;
         assert_eq!(rig.events.count("begins truncate 5"), 0);
-        rig.lets(Ok(Kept::Durable));
+        rig.lets(Ok(SnapshotOutcome::Durable));
         rig.events.wait_for("begins truncate 5", 1).await;
-        rig.lets(Ok(Kept::Durable));
+        rig.lets(Ok(SnapshotOutcome::Durable));
         rig.events.wait_for("truncated 5", 1).await;
     });
 }
@@ -422,7 +422,7 @@ fn a_full_queue_is_an_answer() {
         rig.wants(vec![done(), done()]).await;
         rig.events.wait_for("failed", 1).await;
         for _ in 0..=max {
-            rig.lets(Ok(Kept::Durable));
+            rig.lets(Ok(SnapshotOutcome::Durable));
         }
         rig.events.wait_for("durable", 1).await;
     });

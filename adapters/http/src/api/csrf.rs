@@ -5,7 +5,7 @@
 //! rebinding), so the name must be one of this server.
 
 use crate::context::AppState;
-use crate::request::head::Head;
+use crate::request::head::RequestHead;
 use crate::response::problem::{Problem, refuse_if};
 use http::header::{ACCEPT_LANGUAGE, HOST, ORIGIN};
 use http::request::Parts;
@@ -13,7 +13,7 @@ use http::uri::Authority;
 use http::{HeaderMap, HeaderName, Method};
 use std::net::IpAddr;
 use tenure_core::base::values::Address;
-use tenure_rt::tls::User;
+use tenure_rt::tls::AuthenticatedUser;
 
 /// The header in which browsers say where the page of a request comes from (Fetch Metadata, W3C).
 /// No script can set or remove it.
@@ -24,7 +24,7 @@ const SEC_FETCH_MODE: HeaderName = HeaderName::from_static("sec-fetch-mode");
 /// Refuses changes for a page of another site. Its script could not read the answer, but does not
 /// need to. At a port without TLS this also refuses every request of a page whose host name was
 /// pointed to this server.
-pub(crate) fn check(state: &AppState, head: &Head) -> Result<(), Problem> {
+pub(crate) fn check(state: &AppState, head: &RequestHead) -> Result<(), Problem> {
     let is_query = matches!(head.parts.method, Method::GET | Method::HEAD);
     match head.parts.headers.get(SEC_FETCH_SITE) {
         Some(site) if is_query || site == "same-origin" || site == "none" => Ok(()),
@@ -33,7 +33,7 @@ pub(crate) fn check(state: &AppState, head: &Head) -> Result<(), Problem> {
             Err(Problem::bad_value("Sec-Fetch-Site", detail))
         }
         // With TLS the certificate proves that the host name belongs to this server.
-        None if head.source.user() != User::Local => Ok(()),
+        None if head.source.user() != AuthenticatedUser::Local => Ok(()),
         None => check_names(state, &head.parts),
     }
 }

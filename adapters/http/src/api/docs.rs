@@ -5,7 +5,7 @@
 
 use crate::request::head::check_head;
 use crate::response::document::with_headers;
-use crate::response::problem::{Answered, Problem};
+use crate::response::problem::{HandlerResult, Problem};
 use http::header::{CONTENT_ENCODING, CONTENT_SECURITY_POLICY, CONTENT_TYPE};
 use http::request::Parts;
 
@@ -21,7 +21,7 @@ const LICENSES: &str = include_str!("../../viewer/rapidoc-min.js.LICENSE.txt");
 const POLICY: &str = "frame-ancestors 'none'";
 
 /// `GET /docs`, and the files that this page loads.
-pub(crate) fn show(head: &Parts) -> Answered {
+pub(crate) fn show(head: &Parts) -> HandlerResult {
     check_head(head)?;
     let text = (CONTENT_TYPE, "text/plain; charset=utf-8");
     Ok(match head.uri.path() {

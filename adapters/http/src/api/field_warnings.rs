@@ -1,8 +1,8 @@
 //! Warnings about fields that a client may have meant differently. Every JSON answer can have them,
 //! also an error: a `wait` of 30 ms instead of 30 s ends with one.
 
-use crate::request::fields::Members;
-use crate::response::problem::{Answered, Problem};
+use crate::request::fields::JsonMembers;
+use crate::response::problem::{HandlerResult, Problem};
 use crate::transport::body::{Body, Response};
 use http_body_util::BodyExt as _;
 use serde::ser::{SerializeMap as _, Serializer as _};
@@ -10,7 +10,7 @@ use serde::ser::{SerializeMap as _, Serializer as _};
 const MEMBER: &str = "warnings";
 
 /// Adds warnings to the answer, after those that it has.
-pub(crate) async fn add(answered: Answered, warnings: Vec<String>) -> Answered {
+pub(crate) async fn add(answered: HandlerResult, warnings: Vec<String>) -> HandlerResult {
     match answered {
         _ if warnings.is_empty() => answered,
         Ok(response) => Ok(add_to_document(response, warnings).await),
@@ -35,7 +35,7 @@ async fn add_to_document(response: Response, warnings: Vec<String>) -> Response 
 }
 
 fn merged(json: &[u8], more: Vec<String>) -> serde_json::Result<Vec<u8>> {
-    let Members(members) = serde_json::from_slice(json)?;
+    let JsonMembers(members) = serde_json::from_slice(json)?;
     let (mut merged, mut warnings) = (Vec::new(), Vec::<String>::new());
     let mut serializer = serde_json::Serializer::new(&mut merged);
     let mut object = serializer.serialize_map(None)?;

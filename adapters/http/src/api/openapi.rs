@@ -11,7 +11,7 @@
 use crate::api::routes::OPERATIONS;
 use crate::request::head::check_head;
 use crate::response::document::plain;
-use crate::response::problem::Answered;
+use crate::response::problem::HandlerResult;
 use http::request::Parts;
 use schemars::generate::SchemaSettings;
 use serde_json::{Map, Value, json};
@@ -60,7 +60,7 @@ pub(crate) static DOCUMENT: LazyLock<Value> = LazyLock::new(|| {
     })
 });
 
-pub(crate) fn show(head: &Parts) -> Answered {
+pub(crate) fn show(head: &Parts) -> HandlerResult {
     check_head(head)?;
     Ok(plain(&*DOCUMENT))
 }

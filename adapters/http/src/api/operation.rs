@@ -7,7 +7,7 @@ use crate::handlers::lock_bodies::TicketBody;
 use crate::request::fields::{BODY_PATIENCE, read_within};
 use crate::request::params::{FieldSpec, IN_HEADER, Params, described};
 use crate::request::path::is_of_zone;
-use crate::response::problem::{Answered, ProblemBody, refuse_if, status_of};
+use crate::response::problem::{HandlerResult, ProblemBody, refuse_if, status_of};
 use crate::transport::body::Body;
 use bytes::Bytes;
 use http::StatusCode;
@@ -28,7 +28,7 @@ const OF_CHANGES: &[Code] = &[OUTCOME_UNKNOWN, DISK_FULL, TOO_LONG, UNSUPPORTED_
 /// The error codes of all operations.
 const OF_ALL: &[Code] = &[BUSY, NO_QUORUM, NOT_READY, UNAUTHENTICATED, FORBIDDEN];
 
-type Answering = Pin<Box<dyn Future<Output = Answered> + Send>>;
+type HandlerFuture = Pin<Box<dyn Future<Output = HandlerResult> + Send>>;
 
 /// The form of an answer.
 #[derive(Clone, Copy)]
@@ -65,7 +65,7 @@ pub(crate) struct ApiOperation {
     /// The descriptions of these fields.
     pub(crate) specs: &'static [FieldSpec],
     pub(crate) body_bytes_max: usize,
-    pub(crate) handler: fn(Context, Bytes) -> Answering,
+    pub(crate) handler: fn(Context, Bytes) -> HandlerFuture,
     /// The fields and headers that are required.
     pub(crate) needs: &'static [&'static str],
     /// The optional fields that its example includes.
@@ -116,11 +116,11 @@ pub(crate) const fn fields_of<P: Params, F>(
 }
 
 /// Reads the fields of a request, and lets its handler answer.
-pub(crate) async fn run<P: Params, F: Future<Output = Answered>>(
+pub(crate) async fn run<P: Params, F: Future<Output = HandlerResult>>(
     mut context: Context,
     body: Bytes,
     handler: fn(Context, Box<P>) -> F,
-) -> Answered {
+) -> HandlerResult {
     let fields = context.read_fields(&body)?;
     drop(body);
     let warnings = context.warnings();
@@ -129,7 +129,7 @@ pub(crate) async fn run<P: Params, F: Future<Output = Answered>>(
 
 impl ApiOperation {
     /// Answers a request.
-    pub(crate) async fn answer(&self, context: Context, body: Body) -> Answered {
+    pub(crate) async fn answer(&self, context: Context, body: Body) -> HandlerResult {
         let mut said = Bytes::new();
         if self.has_fields() {
             // The client relies on its condition, so one without effect is refused.

@@ -30,13 +30,13 @@ struct Route {
     /// The path in the notation of `OpenAPI`.
     path: &'static str,
     before: &'static str,
-    names: Names,
+    names: PathPlaceholders,
     after: &'static str,
     operations: Vec<&'static ApiOperation>,
 }
 
 /// What a path has between its fixed beginning and its fixed end.
-enum Names {
+enum PathPlaceholders {
     None,
     One,
     /// The name of a lock, which may consist of several parts.
@@ -84,10 +84,10 @@ impl Route {
         let path = operation.path;
         let parts: Vec<&str> = path.split(['{', '}']).collect();
         let (before, names, after) = match parts[..] {
-            [before, "lock", after] => (before, Names::Lock, after),
-            [before, _, after] => (before, Names::One, after),
-            [before, _, between, _, after] => (before, Names::Two(between), after),
-            _ => (path, Names::None, ""),
+            [before, "lock", after] => (before, PathPlaceholders::Lock, after),
+            [before, _, after] => (before, PathPlaceholders::One, after),
+            [before, _, between, _, after] => (before, PathPlaceholders::Two(between), after),
+            _ => (path, PathPlaceholders::None, ""),
         };
         Self {
             path,
@@ -108,10 +108,10 @@ impl Route {
         let name = path.strip_suffix(self.after)?.strip_prefix(self.before)?;
         let is_part = |part: &str| !part.is_empty() && !part.contains('/');
         let is_name = match self.names {
-            Names::None => name.is_empty(),
-            Names::One => is_part(name),
-            Names::Lock => !name.is_empty(),
-            Names::Two(between) => {
+            PathPlaceholders::None => name.is_empty(),
+            PathPlaceholders::One => is_part(name),
+            PathPlaceholders::Lock => !name.is_empty(),
+            PathPlaceholders::Two(between) => {
                 let both = name.split_once(between);
                 both.is_some_and(|(first, second)| is_part(first) && is_part(second))
             }

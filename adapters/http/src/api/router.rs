@@ -7,11 +7,11 @@ use crate::api::{csrf, docs, openapi};
 use crate::context::{AppState, Context};
 use crate::handlers::health::healthy;
 use crate::request::authentication::check_caller;
-use crate::request::head::{Head, check_head};
+use crate::request::head::{RequestHead, check_head};
 use crate::request::path::{enter_zone, is_of_zone};
 use crate::request::trace::TracedRequest;
 use crate::response::document::with_headers;
-use crate::response::problem::{Answered, Problem};
+use crate::response::problem::{HandlerResult, Problem};
 use crate::transport::body::{Body, Request, Response};
 use crate::transport::request_source::Source;
 use crate::ui;
@@ -40,7 +40,7 @@ pub(crate) enum Router {
 }
 
 /// What becomes of a request that is not refused.
-enum Routed {
+enum RouteOutcome {
     Page(Response),
     Operation(&'static ApiOperation, Context, Body),
 }
@@ -59,14 +59,14 @@ impl Router {
         };
         let trace = traced.as_ref().map(TracedRequest::id).unwrap_or_default();
         let answered = match self.route(request, source, trace) {
-            Ok(Routed::Operation(operation, context, body)) => {
+            Ok(RouteOutcome::Operation(operation, context, body)) => {
                 let certificate = context.certificate();
                 select! { biased;
                     answered = operation.answer(context, body) => answered,
                     problem = certificate.ends() => Err(problem),
                 }
             }
-            Ok(Routed::Page(page)) => Ok(page),
+            Ok(RouteOutcome::Page(page)) => Ok(page),
             Err(problem) => Err(problem),
         };
         let response = match traced {
@@ -76,9 +76,14 @@ impl Router {
         framed(response, is_head)
     }
 
-    fn route(&self, request: Request, source: Source, trace: TraceId) -> Result<Routed, Problem> {
+    fn route(
+        &self,
+        request: Request,
+        source: Source,
+        trace: TraceId,
+    ) -> Result<RouteOutcome, Problem> {
         let (parts, body) = request.into_parts();
-        let mut head = Head::new(parts, source, trace);
+        let mut head = RequestHead::new(parts, source, trace);
         match self {
             Self::Ready(state) => {
                 csrf::check(state, &head)?;
@@ -113,7 +118,7 @@ impl Router {
 }
 
 /// The page for people at this address. These are no operations of the API.
-fn page_at(path: &str) -> Option<fn(&AppState, &Parts) -> Answered> {
+fn page_at(path: &str) -> Option<fn(&AppState, &Parts) -> HandlerResult> {
     let is_file = |name: &str| !name.is_empty() && !name.contains('/');
     Some(match path {
         "/" | "/ui/" => |_, _| Ok(ui::home()),
@@ -128,15 +133,19 @@ fn page_at(path: &str) -> Option<fn(&AppState, &Parts) -> Answered> {
 }
 
 /// Answers with a page, which can only be read.
-fn show(head: &Parts, page: impl FnOnce() -> Answered) -> Result<Routed, Problem> {
+fn show(head: &Parts, page: impl FnOnce() -> HandlerResult) -> Result<RouteOutcome, Problem> {
     match head.method {
-        Method::GET | Method::HEAD => page().map(Routed::Page),
+        Method::GET | Method::HEAD => page().map(RouteOutcome::Page),
         _ => Err(Problem::method_not_allowed("GET")),
     }
 }
 
 /// Passes a request to the operation at its address.
-fn operation_for(state: &Arc<AppState>, head: Head, body: Body) -> Result<Routed, Problem> {
+fn operation_for(
+    state: &Arc<AppState>,
+    head: RequestHead,
+    body: Body,
+) -> Result<RouteOutcome, Problem> {
     let path = head.parts.uri.path();
     let found = find(&head.parts.method, path)?;
     if is_of_zone(path) && !state.config.now().takes_clients() {
@@ -151,7 +160,7 @@ fn operation_for(state: &Arc<AppState>, head: Head, body: Body) -> Result<Routed
     };
     check_head(&head.parts)?;
     let context = Context::new(Arc::clone(state), head, name)?;
-    Ok(Routed::Operation(operation, context, body))
+    Ok(RouteOutcome::Operation(operation, context, body))
 }
 
 /// Removes the body from the answer to `HEAD`. Hyper states only the length of a body that it sends,
@@ -167,7 +176,7 @@ fn framed(mut response: Response, is_head: bool) -> Response {
 }
 
 /// The certificate with which clients verify the servers of this cluster.
-fn certificate(state: &AppState) -> Answered {
+fn certificate(state: &AppState) -> HandlerResult {
     let none = || Problem::not_found("this server uses no TLS, and has no certificate");
     let secure = state.keyring.now().cluster.ok_or_else(none)?;
     let kind = (CONTENT_TYPE, "application/x-pem-file");

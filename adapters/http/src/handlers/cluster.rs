@@ -4,10 +4,10 @@ use crate::context::{Context, unexpected};
 use crate::handlers::config::role;
 use crate::request::params::requests;
 use crate::response::document::{documents, ok};
-use crate::response::problem::{Answered, Problem};
+use crate::response::problem::{HandlerResult, Problem};
 use tenure_core::base::ids::NodeId;
 use tenure_core::config::{Config, Member, Role};
-use tenure_core::node::input::{Admin, Ask};
+use tenure_core::node::input::{Admin, ClientRequest};
 use tenure_core::node::output::Reply;
 
 requests! {
@@ -42,7 +42,7 @@ documents! {
 }
 
 /// The node's reply about the servers, as a document.
-pub(crate) fn servers(config: &Config, reply: Reply) -> Answered {
+pub(crate) fn servers(config: &Config, reply: Reply) -> HandlerResult {
     let Reply::Servers {
         nodes,
         leader,
@@ -66,18 +66,23 @@ pub(crate) fn servers(config: &Config, reply: Reply) -> Answered {
     Ok(ok(applied, &body))
 }
 
-pub(crate) async fn show(context: Context, _: Box<()>) -> Answered {
-    let reply = context.read(Ask::Servers).await?;
+pub(crate) async fn show(context: Context, _: Box<()>) -> HandlerResult {
+    let reply = context.read(ClientRequest::Servers).await?;
     servers(&context.config(), reply)
 }
 
 /// Asks another server to lead: the fittest one, unless the request names it.
-pub(crate) async fn transfer_leader(context: Context, fields: Box<TransferLeader>) -> Answered {
+pub(crate) async fn transfer_leader(
+    context: Context,
+    fields: Box<TransferLeader>,
+) -> HandlerResult {
     let to = fields.leader;
     let config = context.config();
     if to.is_some_and(|to| config.shared().member(to).is_none()) {
         return Err(Problem::bad_value("to", "expected the id of a member"));
     }
-    let reply = context.read(Ask::Admin(Admin::HandOver { to })).await?;
+    let reply = context
+        .read(ClientRequest::Admin(Admin::HandOver { to }))
+        .await?;
     servers(&context.config(), reply)
 }

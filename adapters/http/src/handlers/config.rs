@@ -6,7 +6,7 @@ use crate::handlers::users::{RightBody, RuleBody};
 use crate::request::keys::to_hex;
 use crate::request::params::{Inspect, requests};
 use crate::response::document::{documents, labelled};
-use crate::response::problem::{Answered, Problem};
+use crate::response::problem::{HandlerResult, Problem};
 use schemars::JsonSchema;
 use serde::Serialize;
 use std::iter::zip;
@@ -15,12 +15,12 @@ use tenure_core::base::ids::ZoneId;
 use tenure_core::base::time::ClusterTime;
 use tenure_core::base::values::Address;
 use tenure_core::config::{
-    Access, AppliedChange, Change, Enforcement, Invite, Member, PlannedRole, Quota, Role, Shared,
-    Zone,
+    Access, AppliedChange, Change, Enforcement, Invite, Member, PlannedRole, Quota, Role,
+    SharedConfig, Zone,
 };
 use tenure_core::node::input::Query;
 use tenure_core::node::output::Reply;
-use tenure_core::query::Used;
+use tenure_core::query::ZoneUsage;
 use tenure_rt::clock::millis;
 
 pub(crate) mod change;
@@ -31,7 +31,7 @@ requests! {
 
 documents! {
     /// The configuration that all servers have in common.
-    struct ConfigBody<'a> of(shared: &'a Shared, used: &[Used]) {
+    struct ConfigBody<'a> of(shared: &'a SharedConfig, used: &[ZoneUsage]) {
         cluster: String = shared.cluster().to_string(),
         /// The number of the last change, which is also the `ETag`.
         change: u64 = shared.mark().change.get(),
@@ -62,7 +62,7 @@ documents! {
     }
 
     /// A zone with its limits.
-    struct ZoneBody<'a> of(shared: &Shared, id: ZoneId, zone: &'a Zone, used: &Used) {
+    struct ZoneBody<'a> of(shared: &SharedConfig, id: ZoneId, zone: &'a Zone, used: &ZoneUsage) {
         id: u32 = id.get(),
         name: &'a str = &zone.name,
         #[serde(flatten)]
@@ -74,7 +74,7 @@ documents! {
     }
 
     /// How much of its quota a zone uses. A lock counts once for each of its holders and waiters.
-    struct UsedBody of(used: &Used) {
+    struct UsedBody of(used: &ZoneUsage) {
         locks: u64 = used.locks,
         tickets: u64 = used.tickets,
         sessions: u64 = used.sessions,
@@ -87,7 +87,7 @@ documents! {
     }
 
     /// The members of the cluster, and the open invitations.
-    struct MembersBody<'a> of(shared: &'a Shared, now: ClusterTime) {
+    struct MembersBody<'a> of(shared: &'a SharedConfig, now: ClusterTime) {
         epoch: u64 = shared.epoch().get(),
         members: Vec<MemberBody<'a>> = MemberBody::all(shared),
         leaving?: Vec<MemberBody<'a>> = shared.leaving().iter().map(MemberBody::of).collect(),
@@ -106,13 +106,13 @@ documents! {
     }
 
     /// The latest changes, the newest first.
-    struct HistoryBody<'a> of(shared: &'a Shared, now: ClusterTime) {
+    struct HistoryBody<'a> of(shared: &'a SharedConfig, now: ClusterTime) {
         changes: Vec<PastBody<'a>> =
             shared.history().rev().map(|past| PastBody::of(shared, past, now)).collect(),
     }
 
     /// A change in the history.
-    struct PastBody<'a> of(shared: &'a Shared, past: &'a AppliedChange, now: ClusterTime) {
+    struct PastBody<'a> of(shared: &'a SharedConfig, past: &'a AppliedChange, now: ClusterTime) {
         change: u64 = past.mark.change.get(),
         hash: String = hash(past.mark),
         age_ms: u64 = millis(now.since(past.stamp)),
@@ -198,7 +198,7 @@ pub(crate) enum ChangeBody<'a> {
 }
 
 impl<'a> MemberBody<'a> {
-    fn all(shared: &'a Shared) -> Vec<Self> {
+    fn all(shared: &'a SharedConfig) -> Vec<Self> {
         let member = |member: &'a Member| Self {
             drains: shared.drains(member.node),
             ..Self::of(member)
@@ -228,7 +228,7 @@ pub(crate) const fn role(role: Role) -> &'static str {
 }
 
 impl<'a> ChangeBody<'a> {
-    fn of(shared: &'a Shared, change: &'a Change) -> Self {
+    fn of(shared: &'a SharedConfig, change: &'a Change) -> Self {
         match change {
             Change::Member(member) => Self::Member(MemberBody::of(member)),
             Change::Zone { name, quota } => Self::Zone {
@@ -297,7 +297,7 @@ impl<'a> ChangeBody<'a> {
     }
 }
 
-pub(crate) async fn show(context: Context, fields: Box<Inspect>) -> Answered {
+pub(crate) async fn show(context: Context, fields: Box<Inspect>) -> HandlerResult {
     let is_stale = fields.stale.unwrap_or_default();
     match context.read(Query::Config.ask(is_stale)).await? {
         Reply::Config {
@@ -310,14 +310,14 @@ pub(crate) async fn show(context: Context, fields: Box<Inspect>) -> Answered {
     }
 }
 
-pub(crate) async fn show_members(context: Context, fields: Box<Inspect>) -> Answered {
+pub(crate) async fn show_members(context: Context, fields: Box<Inspect>) -> HandlerResult {
     let is_stale = fields.stale.unwrap_or_default();
     let (shared, slot, now) = context.read_config(is_stale).await?;
     let body = MembersBody::of(&shared, now);
     Ok(labelled(marked(shared.mark(), slot, &body), is_stale))
 }
 
-pub(crate) async fn show_history(context: Context, fields: Box<Inspect>) -> Answered {
+pub(crate) async fn show_history(context: Context, fields: Box<Inspect>) -> HandlerResult {
     let is_stale = fields.stale.unwrap_or_default();
     let (shared, slot, now) = context.read_config(is_stale).await?;
     let body = HistoryBody::of(&shared, now);
@@ -326,7 +326,7 @@ pub(crate) async fn show_history(context: Context, fields: Box<Inspect>) -> Answ
 
 /// A member that has no TLS yet, while others have. Its clients need no API key. In a cluster on one
 /// machine no member has TLS, which is meant so.
-fn open_member(shared: &Shared) -> Option<&Member> {
+fn open_member(shared: &SharedConfig) -> Option<&Member> {
     let is_open = |member: &&Member| Address::meant(&member.http).is_ok_and(|at| at.is_loopback());
     let members = || shared.members().iter();
     let open = members().find(is_open);
@@ -334,14 +334,14 @@ fn open_member(shared: &Shared) -> Option<&Member> {
 }
 
 /// Changes the settings for the whole cluster.
-pub(crate) async fn change_policy(context: Context, fields: Box<PolicyParams>) -> Answered {
+pub(crate) async fn change_policy(context: Context, fields: Box<PolicyParams>) -> HandlerResult {
     let (members_min, location) = (fields.members_min, fields.leader_location);
     if let Some(enforcement) = fields.rights {
         is_alone("rights", &[members_min.is_some(), location.is_some()])?;
-        let change = |shared: &Shared| enforce(shared, enforcement);
+        let change = |shared: &SharedConfig| enforce(shared, enforcement);
         return context.configure(fields.by, change).await;
     }
-    let change = |shared: &Shared| {
+    let change = |shared: &SharedConfig| {
         let mut policy = shared.policy().clone();
         policy.members_min = members_min.unwrap_or(policy.members_min);
         policy.leader_location = location.unwrap_or(policy.leader_location);
@@ -350,7 +350,7 @@ pub(crate) async fn change_policy(context: Context, fields: Box<PolicyParams>) -
     context.configure(fields.by, change).await
 }
 
-fn enforce(shared: &Shared, enforcement: Enforcement) -> Result<Change, Problem> {
+fn enforce(shared: &SharedConfig, enforcement: Enforcement) -> Result<Change, Problem> {
     let Some(open) = open_member(shared).filter(|_| enforcement == Enforcement::On) else {
         return Ok(Change::Enforce(enforcement));
     };

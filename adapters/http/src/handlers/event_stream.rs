@@ -11,7 +11,7 @@ use crate::request::cursor::PAGE_DEFAULT;
 use crate::request::head::single;
 use crate::request::params::{EventParams, EventStream, read_since};
 use crate::response::document::{NO_STORE, labelled};
-use crate::response::problem::{Answered, Problem};
+use crate::response::problem::{HandlerResult, Problem};
 use crate::response::streamed_body::lasting;
 use crate::state::event_cache::{EventText, ViewerKey};
 use crate::transport::body::{Body, Response};
@@ -21,7 +21,7 @@ use http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use std::fmt::Write;
 use std::time::Duration;
 use tenure_core::base::time::ClusterTime;
-use tenure_core::node::input::{Ask, Watch, Watched};
+use tenure_core::node::input::{ClientRequest, Watch, Watched};
 use tenure_core::node::output::{Failure, Reply};
 use tenure_core::query::{EventId, EventPage, EventQuery};
 use tenure_rt::clock::millis;
@@ -38,17 +38,17 @@ const RETRY: &str = "retry: 2000\n\n";
 const CUT: &str = "event: cut\ndata: {\"event\":\"cut\"}\n\n";
 
 /// Answers with events, as one page or as a stream.
-pub(crate) async fn list(context: Context, query: Box<EventParams>) -> Answered {
+pub(crate) async fn list(context: Context, query: Box<EventParams>) -> HandlerResult {
     match *query {
         EventParams::Page(fields) => page(context, fields).await,
         EventParams::Stream(fields) => answer(context, fields).await,
     }
 }
 
-async fn answer(context: Context, fields: Box<EventStream>) -> Answered {
+async fn answer(context: Context, fields: Box<EventStream>) -> HandlerResult {
     let sign = match fields.heartbeat.unwrap_or_default() {
-        true => SignOfLife::Event,
-        false => SignOfLife::Comment,
+        true => HeartbeatStyle::Event,
+        false => HeartbeatStyle::Comment,
     };
     // A browser that reconnects uses its first address, with an old `since`.
     let last = single(context.headers(), LAST_EVENT_ID)?;
@@ -83,7 +83,7 @@ async fn answer(context: Context, fields: Box<EventStream>) -> Answered {
 async fn go_on(
     context: Context,
     mut query: EventQuery,
-    sign: SignOfLife,
+    sign: HeartbeatStyle,
     pages: mpsc::Sender<Bytes>,
 ) {
     let certificate = context.certificate();
@@ -107,7 +107,7 @@ async fn go_on(
 async fn first_page(
     context: &Context,
     query: &EventQuery,
-    sign: SignOfLife,
+    sign: HeartbeatStyle,
 ) -> Result<EventText, Problem> {
     let page = ask(context, query, Duration::ZERO).await?;
     let text = [RETRY.as_bytes(), &sign.or_events_of(page.clone())].concat();
@@ -134,14 +134,14 @@ async fn next_page(
 /// How to tell a listener that nothing happened. Each heartbeat has an ID, which advances the
 /// listener's position.
 #[derive(Clone, Copy)]
-enum SignOfLife {
+enum HeartbeatStyle {
     /// A comment, which browsers ignore.
     Comment,
     /// An event, which scripts in a browser can see.
     Event,
 }
 
-impl SignOfLife {
+impl HeartbeatStyle {
     fn or_events_of(self, page: EventText) -> Bytes {
         let upto = page.upto;
         match self {
@@ -162,7 +162,10 @@ fn comment(upto: EventId) -> String {
 /// The events since the last page. The text is empty if there were none during `wait`.
 async fn ask(context: &Context, query: &EventQuery, wait: Duration) -> Result<EventText, Problem> {
     let (what, wait_ms) = (Watched::Locks(query.clone()), millis(wait));
-    match context.read(Ask::Watch(Watch { what, wait_ms })).await? {
+    match context
+        .read(ClientRequest::Watch(Watch { what, wait_ms }))
+        .await?
+    {
         Reply::Events { page, stamp, .. } => Ok(EventText {
             text: text_of(&page, stamp).into(),
             upto: page.upto,

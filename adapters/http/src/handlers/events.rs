@@ -5,15 +5,15 @@ use crate::request::cursor::PAGE_DEFAULT;
 use crate::request::params::{Events, selection};
 use crate::response::document::{ModeBody, documents, fence_of, labelled, lossy, ok, ticket_of};
 use crate::response::memory_limit::no_room;
-use crate::response::problem::{Answered, Problem};
+use crate::response::problem::{HandlerResult, Problem};
 use bytes::Bytes;
 use std::borrow::Cow;
 use tenure_core::base::time::ClusterTime;
-use tenure_core::base::values::Span;
-use tenure_core::node::input::{Ask, Query, Watch, Watched};
+use tenure_core::base::values::ParsedDuration;
+use tenure_core::node::input::{ClientRequest, Query, Watch, Watched};
 use tenure_core::node::output::Reply;
 use tenure_core::protocol::key::{Key, path_prefix};
-use tenure_core::query::{EventPage, EventQuery, Scope, Selector, Transition};
+use tenure_core::query::{EventPage, EventQuery, LockEvent, Scope, Selector};
 use tenure_rt::clock::millis;
 
 documents! {
@@ -29,7 +29,7 @@ documents! {
     }
 
     /// One event of a lock.
-    struct EventBody<'a> of(event: &'a Transition, now: ClusterTime) {
+    struct EventBody<'a> of(event: &'a LockEvent, now: ClusterTime) {
         event: &'static str = event.what.name(),
         lock: String = event.key.to_string(),
         #[serde(flatten)]
@@ -47,7 +47,7 @@ documents! {
 }
 
 /// Answers with a page of events, at once or when something happens.
-pub(super) async fn page(context: Context, fields: Box<Events>) -> Answered {
+pub(super) async fn page(context: Context, fields: Box<Events>) -> HandlerResult {
     let query = EventQuery {
         of: scope(
             fields.lock,
@@ -58,17 +58,17 @@ pub(super) async fn page(context: Context, fields: Box<Events>) -> Answered {
         after: fields.since,
         limit: fields.limit.unwrap_or(PAGE_DEFAULT),
     };
-    let ask = match fields.wait.map_or(0, Span::ms) {
+    let ask = match fields.wait.map_or(0, ParsedDuration::ms) {
         0 => Query::Events(query).ask(fields.stale.unwrap_or_default()),
         // A second wait would begin after the events that have ended the first.
         _ if query.after.is_none() && context.is_repeated() => return Err(no_room()),
-        wait_ms => Ask::Watch(Watch {
+        wait_ms => ClientRequest::Watch(Watch {
             what: Watched::Locks(query),
             wait_ms,
         }),
     };
     // Only this server answers a request that waits.
-    let is_stale = matches!(ask, Ask::Stale(_) | Ask::Watch(_));
+    let is_stale = matches!(ask, ClientRequest::Stale(_) | ClientRequest::Watch(_));
     match context.read(ask).await? {
         Reply::Events { page, slot, stamp } => {
             Ok(labelled(ok(slot, &EventsBody::of(&page, stamp)), is_stale))

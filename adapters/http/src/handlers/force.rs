@@ -3,11 +3,11 @@
 use crate::context::{Context, respond, unexpected};
 use crate::request::params::requests;
 use crate::response::document::{documents, lossy, texts};
-use crate::response::problem::{Answered, Problem, refuse_if};
+use crate::response::problem::{HandlerResult, Problem, refuse_if};
 use std::borrow::Cow;
 use tenure_core::base::ids::{Fence, SessionId};
-use tenure_core::base::values::Span;
-use tenure_core::node::input::{Ask, Query};
+use tenure_core::base::values::ParsedDuration;
+use tenure_core::node::input::{ClientRequest, Query};
 use tenure_core::node::output::Reply;
 use tenure_core::protocol::answer::Answer;
 use tenure_core::protocol::command::{self, Cause};
@@ -51,14 +51,14 @@ documents! {
 }
 
 /// Asks a holder for its lock, and gives it time to finish.
-pub(crate) async fn revoke(context: Context, fields: Box<RevokeParams>) -> Answered {
-    let after_ms = fields.after.map_or(0, Span::ms);
+pub(crate) async fn revoke(context: Context, fields: Box<RevokeParams>) -> HandlerResult {
+    let after_ms = fields.after.map_or(0, ParsedDuration::ms);
     let cause = (fields.by, fields.reason);
     take(context, fields.fence, Some(after_ms), cause).await
 }
 
 /// Takes a lock from its holder at once.
-pub(crate) async fn force_unlock(context: Context, fields: Box<ForceParams>) -> Answered {
+pub(crate) async fn force_unlock(context: Context, fields: Box<ForceParams>) -> HandlerResult {
     is_hard(fields.hard)?;
     let cause = (fields.by, fields.reason);
     take(context, fields.fence, None, cause).await
@@ -70,7 +70,7 @@ async fn take(
     fence: Option<Fence>,
     after_ms: Option<u64>,
     cause: (Option<String>, Option<String>),
-) -> Answered {
+) -> HandlerResult {
     let expected = context.expected_fence()?;
     let differs = fence.zip(expected).is_some_and(|(one, other)| one != other);
     refuse_if(differs, "If-Match", "it differs from `fence`")?;
@@ -78,7 +78,7 @@ async fn take(
     let fence = fence.or(expected).ok_or_else(missing)?;
     let key = context.key();
     let others = others_of(&context, &key, fence).await?;
-    let ask = Ask::Force(command::Force {
+    let ask = ClientRequest::Force(command::Force {
         key: key.clone(),
         fence,
         after_ms,
@@ -92,7 +92,9 @@ async fn take(
 /// The other locks of the same claim, which end with this one.
 async fn others_of(context: &Context, key: &Key, fence: Fence) -> Result<Vec<Key>, Problem> {
     let key = key.clone();
-    let reply = context.read(Ask::Read(Query::Inspect { key })).await?;
+    let reply = context
+        .read(ClientRequest::Read(Query::Inspect { key }))
+        .await?;
     let Reply::Lock { view, .. } = reply else {
         return Err(unexpected(reply));
     };
@@ -102,9 +104,9 @@ async fn others_of(context: &Context, key: &Key, fence: Fence) -> Result<Vec<Key
 }
 
 /// Ends another client's session at once.
-pub(crate) async fn kill(context: Context, fields: Box<KillParams>) -> Answered {
+pub(crate) async fn kill(context: Context, fields: Box<KillParams>) -> HandlerResult {
     is_hard(fields.hard)?;
-    let ask = Ask::Kill(command::Kill {
+    let ask = ClientRequest::Kill(command::Kill {
         session: context.session()?,
         cause: cause_of(&context, (fields.by, fields.reason))?,
     });

@@ -1,20 +1,20 @@
 //! The health of this server, for supervisors and load balancers, and its public data.
 
 use crate::context::{Context, unexpected};
-use crate::request::params::Ignored;
+use crate::request::params::IgnoredParams;
 use crate::response::document::{documents, of_kind, ok, plain};
-use crate::response::problem::{Answered, Problem};
+use crate::response::problem::{HandlerResult, Problem};
 use crate::response::receipt::KeySet;
 use crate::transport::body::Response;
 use http::{HeaderValue, StatusCode};
 use prometheus::{TEXT_FORMAT, TextEncoder};
 use std::time::Duration;
 use tenure_core::base::ids::Slot;
-use tenure_core::node::input::{Ask, Query};
+use tenure_core::node::input::{ClientRequest, Query};
 use tenure_core::node::output::{Failure, Reply};
-use tenure_core::protocol::command::{Acquire, Life, Mode};
+use tenure_core::protocol::command::{Acquire, Lifetime, Mode};
 use tenure_core::protocol::key::Key;
-use tenure_core::protocol::lock_set::Parts;
+use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::wire::codes;
 use tenure_rt::clock;
 
@@ -40,7 +40,7 @@ pub(crate) fn ready(slot: Slot) -> Response {
 }
 
 /// `GET /healthz`: whether the process and its node run. If they do, a restart would not help.
-pub(crate) async fn healthz(context: Context, _: Box<Ignored>) -> Answered {
+pub(crate) async fn healthz(context: Context, _: Box<IgnoredParams>) -> HandlerResult {
     let state = context.state();
     if state.gateway.is_closed() {
         return Err(Problem::failed(&Failure::NoQuorum));
@@ -56,7 +56,7 @@ pub(crate) async fn healthz(context: Context, _: Box<Ignored>) -> Answered {
 /// applied all entries that were decided before the check, which only a linearizable read proves,
 /// and it must take clients. A nearly full disk does not count, nor do too few members. The server
 /// then refuses new locks itself, but its clients must still renew theirs here.
-pub(crate) async fn readyz(context: Context, _: Box<Ignored>) -> Answered {
+pub(crate) async fn readyz(context: Context, _: Box<IgnoredParams>) -> HandlerResult {
     readiness(&context).await.map(ready)
 }
 
@@ -69,9 +69,9 @@ pub(crate) async fn readiness(context: &Context) -> Result<Slot, Problem> {
 
 async fn serves(context: &Context) -> Result<Slot, Problem> {
     let ask = if context.config().takes_clients() {
-        Ask::Read(Query::Inspect { key: no_lock() })
+        ClientRequest::Read(Query::Inspect { key: no_lock() })
     } else {
-        Ask::Read(Query::Config)
+        ClientRequest::Read(Query::Config)
     };
     match context.read(ask).await? {
         Reply::Config { slot, .. } | Reply::Lock { slot, .. } => Ok(slot),
@@ -83,9 +83,9 @@ impl Context {
     /// Why this server grants no new locks, if that is so. It forecasts the result of a claim to
     /// find out.
     pub(crate) async fn refuses_locks(&self) -> Option<Problem> {
-        let parts = Parts::one(no_lock(), Mode::Exclusive);
-        let claim = Ask::Acquire(Acquire::of(parts, Life::Static));
-        let refused = self.read(Ask::Explain {
+        let parts = LockSet::one(no_lock(), Mode::Exclusive);
+        let claim = ClientRequest::Acquire(Acquire::of(parts, Lifetime::Static));
+        let refused = self.read(ClientRequest::Explain {
             ask: Box::new(claim),
             is_stale: true,
         });
@@ -101,7 +101,7 @@ fn no_lock() -> Key {
 }
 
 /// Metrics for Prometheus.
-pub(crate) async fn metrics(context: Context, _: Box<Ignored>) -> Answered {
+pub(crate) async fn metrics(context: Context, _: Box<IgnoredParams>) -> HandlerResult {
     context.sees_everything().await?;
     let text = TextEncoder::new().encode_to_string(&context.state().metrics.registry.gather());
     let text = text.map_err(|error| {
@@ -113,7 +113,7 @@ pub(crate) async fn metrics(context: Context, _: Box<Ignored>) -> Answered {
 }
 
 /// The keys with which receipts are signed.
-pub(crate) async fn keys(context: Context, _: Box<Ignored>) -> Answered {
+pub(crate) async fn keys(context: Context, _: Box<IgnoredParams>) -> HandlerResult {
     let keyring = context.state().keyring.now();
     Ok(plain(&KeySet::of(&keyring.notaries)))
 }

@@ -2,18 +2,20 @@
 
 use crate::context::{Context, refused, respond, unexpected};
 use crate::request::fields::RawField;
-use crate::request::params::{FieldSpec, Inspect, Label, RequestFields, Set, requests};
+use crate::request::params::{
+    FieldLabel, FieldSpec, Inspect, RequestFields, SetFieldResult, requests,
+};
 use crate::request::willow_json;
 use crate::response::document::{JSON, document, documents, labelled, ok};
 use crate::response::explain::dry_run;
 use crate::response::limit_bodies::LimitBody;
-use crate::response::problem::{Answered, Problem, refuse_if};
+use crate::response::problem::{HandlerResult, Problem, refuse_if};
 use http::StatusCode;
 use tenure_core::base::ids::Slot;
-use tenure_core::node::input::{Ask, Query};
+use tenure_core::node::input::{ClientRequest, Query};
 use tenure_core::node::output::{Failure, Reply};
 use tenure_core::protocol::answer::{Answer, Refusal};
-use tenure_core::protocol::command::{Acquire, Client};
+use tenure_core::protocol::command::{Acquire, RetryIdentity};
 use tenure_core::protocol::key::{Key, check_name};
 use tenure_core::query::{LimitQuery, LimitView, Paging, RowPage};
 
@@ -37,7 +39,7 @@ impl RequestFields for LimitOrRule {
     const LIST: &'static [&'static str] = LimitParams::LIST;
     const DESCRIBED: &'static [FieldSpec] = LimitParams::DESCRIBED;
 
-    fn set(&mut self, name: &str, label: Label, value: RawField<'_>) -> Set {
+    fn set(&mut self, name: &str, label: FieldLabel, value: RawField<'_>) -> SetFieldResult {
         match name {
             "GroupBy" => self.fields.set("group", Some("GroupBy"), value),
             "Limit" => self
@@ -85,7 +87,7 @@ documents! {
 }
 
 /// Lists the limits, or those that apply to the pairs of a claim.
-pub(crate) async fn list(context: Context, fields: Box<LimitsParams>) -> Answered {
+pub(crate) async fn list(context: Context, fields: Box<LimitsParams>) -> HandlerResult {
     let (is_stale, cursors) = (fields.stale.unwrap_or_default(), context.cursors());
     let is_of_claim = fields.pairs.is_some();
     let is_chosen = fields.row_selector.is_some() || fields.row_sort.is_some();
@@ -110,7 +112,7 @@ pub(crate) async fn list(context: Context, fields: Box<LimitsParams>) -> Answere
     Ok(labelled(ok(slot, &body), is_stale))
 }
 
-pub(crate) async fn show(context: Context, fields: Box<Inspect>) -> Answered {
+pub(crate) async fn show(context: Context, fields: Box<Inspect>) -> HandlerResult {
     let is_stale = fields.stale.unwrap_or_default();
     let (page, slot) = named(&context, is_stale).await?;
     let shown = shown(StatusCode::OK, &page, slot, Vec::new())?;
@@ -118,7 +120,7 @@ pub(crate) async fn show(context: Context, fields: Box<Inspect>) -> Answered {
 }
 
 /// Adds a limit or an override, or changes its maximum.
-pub(crate) async fn put(context: Context, given: Box<LimitOrRule>) -> Answered {
+pub(crate) async fn put(context: Context, given: Box<LimitOrRule>) -> HandlerResult {
     let name = name_in(&context)?;
     let is_other = |named: &String| name.rsplit('/').next() != Some(named);
     let is_other = given.name.as_ref().is_some_and(is_other);
@@ -129,7 +131,7 @@ pub(crate) async fn put(context: Context, given: Box<LimitOrRule>) -> Answered {
     let detail = "the most permits at once are required: a number, or none";
     let max = given.fields.max;
     let max = max.ok_or_else(|| Problem::missing("max", detail))?;
-    let set = Ask::SetLimit { name, group, max };
+    let set = ClientRequest::SetLimit { name, group, max };
     let status = match context.decide(context.keyed()?, set).await? {
         (Answer::LimitSet { is_new: true }, _) => StatusCode::CREATED,
         (Answer::LimitSet { is_new: false }, _) => StatusCode::OK,
@@ -162,9 +164,9 @@ async fn override_warning(context: &Context, row: &LimitView) -> Option<String> 
 }
 
 /// Removes an override, or a limit with its overrides.
-pub(crate) async fn remove(context: Context, _: Box<()>) -> Answered {
+pub(crate) async fn remove(context: Context, _: Box<()>) -> HandlerResult {
     let name = name_in(&context)?;
-    let remove = Ask::RemoveLimit { name: name.clone() };
+    let remove = ClientRequest::RemoveLimit { name: name.clone() };
     let decided = context.decide(context.keyed()?, remove).await?;
     respond!(decided, Answer::LimitRemoved { overrides } => RemovedLimitBody::of(name, overrides))
 }
@@ -172,10 +174,13 @@ pub(crate) async fn remove(context: Context, _: Box<()>) -> Answered {
 /// The dry run of a claim, with the limits that apply to its pairs.
 pub(crate) async fn explain(
     context: &Context,
-    (client, acquire): (Client, Acquire),
+    (client, acquire): (RetryIdentity, Acquire),
     pairs: Key,
-) -> Answered {
-    let (result, slot) = match context.read_as(client, Ask::Acquire(acquire)).await? {
+) -> HandlerResult {
+    let (result, slot) = match context
+        .read_as(client, ClientRequest::Acquire(acquire))
+        .await?
+    {
         Reply::DryRun { outcome, slot, .. } => (outcome, slot),
         reply => return Err(unexpected(reply)),
     };
@@ -227,7 +232,7 @@ fn shown(
     page: &RowPage<LimitView>,
     slot: Slot,
     warnings: Vec<String>,
-) -> Answered {
+) -> HandlerResult {
     let none = || Problem::refused(Refusal::NoSuchLimit, None, slot);
     let (limit, overrides) = page.rows.split_first().ok_or_else(none)?;
     let body = OneLimitBody::of(limit, overrides, warnings);

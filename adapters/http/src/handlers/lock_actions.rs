@@ -5,12 +5,12 @@ use crate::context::{Context, respond, unexpected};
 use crate::handlers::lock_bodies::WrittenBody;
 use crate::request::params::requests;
 use crate::response::document::{ModeBody, documents, lossy, nonzero, ok};
-use crate::response::problem::{Answered, Problem, refuse_if};
+use crate::response::problem::{HandlerResult, Problem, refuse_if};
 use crate::response::receipt::ReceiptSigner;
 use http::header::IF_MATCH;
 use std::borrow::Cow;
 use tenure_core::base::ids::{Fence, TicketId};
-use tenure_core::node::input::{self, Ask, Query};
+use tenure_core::node::input::{self, ClientRequest, Query};
 use tenure_core::node::output::Reply;
 use tenure_core::protocol::answer::Answer;
 use tenure_core::protocol::command;
@@ -69,17 +69,17 @@ documents! {
     }
 }
 
-pub(crate) async fn resize(context: Context, fields: Box<ResizeParams>) -> Answered {
+pub(crate) async fn resize(context: Context, fields: Box<ResizeParams>) -> HandlerResult {
     let capacity = fields.capacity;
     let capacity = capacity.ok_or_else(|| Problem::missing("capacity", "how many?"))?;
     let key = context.key();
-    let ask = Ask::Resize { key, capacity };
+    let ask = ClientRequest::Resize { key, capacity };
     let decided = context.decide(context.keyed()?, ask).await?;
     respond!(decided, Answer::Resized { capacity } => ResizedBody::of(&context.key(), capacity))
 }
 
 /// Checks whether a grant holds, for a program that is about to rely on it.
-pub(crate) async fn verify(context: Context, fields: Box<VerifyParams>) -> Answered {
+pub(crate) async fn verify(context: Context, fields: Box<VerifyParams>) -> HandlerResult {
     let token = fields.token;
     let named = [
         ("Lock-Token", token.map(|token| token.fence)),
@@ -102,7 +102,7 @@ pub(crate) async fn verify(context: Context, fields: Box<VerifyParams>) -> Answe
     }
     context.caller((fields.session, None, None)).await?;
     let bound = token.and_then(|token| token.key);
-    let ask = Ask::Read(Query::Verify(input::Verify {
+    let ask = ClientRequest::Read(Query::Verify(input::Verify {
         key: context.key(),
         fence,
         bound,
@@ -125,7 +125,7 @@ pub(crate) async fn verify(context: Context, fields: Box<VerifyParams>) -> Answe
 }
 
 /// Writes data on a lock, on behalf of its holder if there is a token.
-pub(crate) async fn write(context: Context, fields: Box<WriteParams>) -> Answered {
+pub(crate) async fn write(context: Context, fields: Box<WriteParams>) -> HandlerResult {
     let has_proof = fields.token.is_some();
     let has_condition = context.headers().contains_key(IF_MATCH);
     let detail = "it needs a `Lock-Token`, and names its grant; `version` names the written data";
@@ -143,12 +143,14 @@ pub(crate) async fn write(context: Context, fields: Box<WriteParams>) -> Answere
         value: fields.value.map(Into::into),
         taints: fields.taints,
     });
-    let decided = context.decide(client, Ask::Write { write, proof }).await?;
+    let decided = context
+        .decide(client, ClientRequest::Write { write, proof })
+        .await?;
     respond!(decided, Answer::Written { version } => WrittenBody::of(&key, version))
 }
 
 /// Lets a fence pass the gate of the lock, or removes the gate.
-pub(crate) async fn gate(context: Context, fields: Box<GateParams>) -> Answered {
+pub(crate) async fn gate(context: Context, fields: Box<GateParams>) -> HandlerResult {
     let (fence, removes) = (fields.fence, fields.remove.unwrap_or_default());
     if fence.is_none() && !removes {
         let detail = "the fence of the client that wants to write is required; `remove=true` removes the gate";
@@ -157,19 +159,21 @@ pub(crate) async fn gate(context: Context, fields: Box<GateParams>) -> Answered 
     let detail = "give `fence` or `remove`, not both";
     refuse_if(fence.is_some() && removes, "remove", detail)?;
     let key = context.key();
-    let pass = Ask::Pass { key, fence };
+    let pass = ClientRequest::Pass { key, fence };
     let decided = context.decide(context.keyed()?, pass).await?;
     respond!(decided, Answer::Passed { gate } => PassedBody::of(&context.key(), gate))
 }
 
 /// Transfers a lock from its holder to a waiting client. No other client gets it in between.
-pub(crate) async fn transfer(context: Context, fields: Box<Transfer>) -> Answered {
+pub(crate) async fn transfer(context: Context, fields: Box<Transfer>) -> HandlerResult {
     let detail = "the `ticket` of the next holder is required: `GET` on the lock shows the queue";
     let to = fields.to.ok_or_else(|| Problem::missing("to", detail))?;
     let proof = context.proof(fields.token, fields.signature, fields.session)?;
     let numbered = (fields.session, fields.seq, fields.done_through);
     let client = context.caller(numbered).await?;
-    let decided = context.decide(client, Ask::Transfer { proof, to }).await?;
+    let decided = context
+        .decide(client, ClientRequest::Transfer { proof, to })
+        .await?;
     respond!(decided, Answer::Transferred { fence, to } =>
         TransferredBody::of(&context.key(), fence, to))
 }

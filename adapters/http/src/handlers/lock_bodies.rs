@@ -1,6 +1,6 @@
 //! Turns the node's replies about locks into documents.
 
-use crate::request::cursor::{Cursors, LastLock};
+use crate::request::cursor::{Cursors, LockCursor};
 use crate::request::keys::to_hex;
 use crate::response::document::{
     AsText, BlockerBody, JSON, ModeBody, document, documents, lossy, nonzero, ok, tagged, texts,
@@ -11,11 +11,11 @@ use std::borrow::Cow;
 use tenure_core::base::ids::{Fence, SessionId, Slot, TicketId, Version};
 use tenure_core::base::token::TokenText;
 use tenure_core::protocol::answer::Grant;
-use tenure_core::protocol::command::Life;
+use tenure_core::protocol::command::Lifetime;
 use tenure_core::protocol::key::Key;
-use tenure_core::protocol::lock_set::{Part, Parts};
+use tenure_core::protocol::lock_set::{LockSet, Part};
 use tenure_core::query::{
-    CardView, HolderView, ItemFailure, ItemState, ItemView, LockView, Order, Page, WaiterView,
+    HolderView, ItemFailure, ItemState, ItemView, LockView, MetadataView, Order, Page, WaiterView,
 };
 
 /// The header of an answer to a retry. Such an answer extends no timeout.
@@ -136,7 +136,7 @@ documents! {
     }
 
     /// A grant with other modes.
-    struct ConvertedBody of(parts: &Parts, fence: Fence) {
+    struct ConvertedBody of(parts: &LockSet, fence: Fence) {
         lock: String = parts.first().key.to_string(),
         fence: u64 = fence.get(),
         #[serde(flatten)]
@@ -178,7 +178,7 @@ documents! {
     }
 
     /// The data on a lock.
-    struct CardBody<'a> of(card: &'a CardView) {
+    struct CardBody<'a> of(card: &'a MetadataView) {
         version: String = card.version.to_string(),
         value?: Option<&'a str> = str::from_utf8(&card.value).ok().filter(|text| !text.is_empty()),
         /// The value in hex digits, if it is not text.
@@ -230,13 +230,13 @@ documents! {
         locks: Vec<LockBody<'a>> = page.locks.iter().map(LockBody::of).collect(),
         /// The cursor of the next page, if there is one.
         cursor?: Option<String> =
-            cursors.next(&page.locks, page.more, |last| LastLock::of(last, order)),
+            cursors.next(&page.locks, page.more, |last| LockCursor::of(last, order)),
     }
 }
 
 impl PartBody {
     /// Empty for a single lock, since the grant names it already.
-    fn all_of(parts: &Parts) -> Vec<Self> {
+    fn all_of(parts: &LockSet) -> Vec<Self> {
         let many = parts.count() > 1;
         parts.iter().filter(|_| many).map(Self::of).collect()
     }
@@ -245,8 +245,8 @@ impl PartBody {
 /// The time that each renewal restarts.
 const fn ttl_of(grant: &Grant) -> Option<u64> {
     match grant.life {
-        Life::Lease { ttl_ms } => Some(ttl_ms),
-        Life::Static | Life::Fixed { .. } | Life::Session => None,
+        Lifetime::Lease { ttl_ms } => Some(ttl_ms),
+        Lifetime::Static | Lifetime::Fixed { .. } | Lifetime::Session => None,
     }
 }
 

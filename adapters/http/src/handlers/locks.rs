@@ -6,18 +6,20 @@ use crate::handlers::acquire::{any_of, connection_lock};
 use crate::handlers::limits;
 use crate::handlers::lock_bodies::{self, ConvertedBody, LocksBody, ReleasedBody, RenewedBody};
 use crate::handlers::retry_identity::has_number;
-use crate::request::cursor::{LastLock, PAGE_DEFAULT};
-use crate::request::params::{ClaimOnOne, ClaimParams, Inspect, Lives, requests, selection};
+use crate::request::cursor::{LockCursor, PAGE_DEFAULT};
+use crate::request::params::{
+    ClaimParams, Inspect, SingleLockClaim, TtlParam, requests, selection,
+};
 use crate::response::document::{labelled, ok};
-use crate::response::problem::{Answered, Problem, refuse_if};
+use crate::response::problem::{HandlerResult, Problem, refuse_if};
 use bytes::Bytes;
-use tenure_core::base::values::Span;
-use tenure_core::node::input::{Ask, Query};
+use tenure_core::base::values::ParsedDuration;
+use tenure_core::node::input::{ClientRequest, Query};
 use tenure_core::node::output::Reply;
 use tenure_core::protocol::answer::Answer;
-use tenure_core::protocol::command::Client;
+use tenure_core::protocol::command::RetryIdentity;
 use tenure_core::protocol::key::{Key, path_prefix};
-use tenure_core::protocol::lock_set::Parts;
+use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::query::Listing;
 
 requests! {
@@ -27,13 +29,13 @@ requests! {
     LocksParams { prefix, selector, reserved, condition, tolerates, sort, limit, cursor, stale }
 }
 
-pub(crate) async fn acquire(context: Context, on_one: Box<ClaimOnOne>) -> Answered {
+pub(crate) async fn acquire(context: Context, on_one: Box<SingleLockClaim>) -> HandlerResult {
     let mut claim = on_one.0;
     let locks = claim.locks(Some(context.key()))?;
     take(context, locks, claim).await
 }
 
-pub(crate) async fn acquire_many(context: Context, mut claim: Box<ClaimParams>) -> Answered {
+pub(crate) async fn acquire_many(context: Context, mut claim: Box<ClaimParams>) -> HandlerResult {
     any_of::check(&claim)?;
     let locks = if claim.any.is_some() && claim.all.is_none() {
         any_of::found(&context, &mut claim).await?
@@ -45,12 +47,16 @@ pub(crate) async fn acquire_many(context: Context, mut claim: Box<ClaimParams>) 
 }
 
 /// Takes locks, or waits in their queues.
-pub(crate) async fn take(context: Context, locks: Parts, claim: Box<ClaimParams>) -> Answered {
+pub(crate) async fn take(
+    context: Context,
+    locks: LockSet,
+    claim: Box<ClaimParams>,
+) -> HandlerResult {
     let context = context.signed_by(claim.claimant()?);
     let key = claim.public_key;
     let numbered = (claim.session, claim.seq, claim.done_through);
     let client = match (context.caller(numbered).await?, &key) {
-        (Client::Key(id), Some(key)) => Client::Key(id.bound_to(key)),
+        (RetryIdentity::Key(id), Some(key)) => RetryIdentity::Key(id.bound_to(key)),
         (client, _) => client,
     };
     if claim.session.is_some() {
@@ -58,12 +64,15 @@ pub(crate) async fn take(context: Context, locks: Parts, claim: Box<ClaimParams>
         refuse_if(key.is_some(), "public_key", detail)?;
         has_number(client)?;
     }
-    let (is_kept, is_async) = (client != Client::None, claim.r#async.unwrap_or_default());
+    let (is_kept, is_async) = (
+        client != RetryIdentity::None,
+        claim.r#async.unwrap_or_default(),
+    );
     if is_async && !is_kept {
         let detail = "`async` needs a key: the same request with it gets the final answer";
         return Err(Problem::missing("Idempotency-Key", detail));
     }
-    let is_connected = matches!(claim.ttl, Some(Lives::Connected));
+    let is_connected = matches!(claim.ttl, Some(TtlParam::Connected));
     let limited = claim.limits.clone();
     let acquire = claim.acquire(locks, &context)?;
     let detail = "a lock with ttl=connection can't have a key, a session or `async`";
@@ -80,7 +89,7 @@ pub(crate) async fn take(context: Context, locks: Parts, claim: Box<ClaimParams>
         return Box::pin(connection_lock::acquire(&context, acquire, warnings)).await;
     }
     let wait_ms = acquire.wait_ms;
-    let mut call = context.call(client, Ask::Acquire(acquire))?;
+    let mut call = context.call(client, ClientRequest::Acquire(acquire))?;
     call.key = key;
     let first = context.first(&mut call).await?;
     let waits = (is_kept, is_async);
@@ -90,7 +99,7 @@ pub(crate) async fn take(context: Context, locks: Parts, claim: Box<ClaimParams>
 }
 
 /// Renews a grant, or converts it if the request names a mode.
-pub(crate) async fn renew(context: Context, mut fields: Box<RenewParams>) -> Answered {
+pub(crate) async fn renew(context: Context, mut fields: Box<RenewParams>) -> HandlerResult {
     let sharing = (fields.mode, fields.permits, fields.capacity);
     if fields.all.is_some() || sharing != (None, None, None) {
         let locks = converted(&context.key(), &mut fields)?;
@@ -109,11 +118,11 @@ pub(crate) async fn renew(context: Context, mut fields: Box<RenewParams>) -> Ans
     )?;
     let mut warnings = Vec::new();
     let context = context.following(fields.follows);
-    let ask = Ask::Renew {
+    let ask = ClientRequest::Renew {
         proof: context.proof(fields.token, fields.signature, fields.session)?,
         ttl_ms: fields.ttl.map(lease_ms).transpose()?,
     };
-    let decided = context.decide(Client::None, ask).await?;
+    let decided = context.decide(RetryIdentity::None, ask).await?;
     respond!(decided, Answer::Renewed { fence, ttl_ms, revoked_ms, renewal, remaining_ms } => {
         if let (Some(_), Some(_), Some(number)) = (fields.ttl, remaining_ms, renewal) {
             warnings.push(format!(
@@ -126,17 +135,17 @@ pub(crate) async fn renew(context: Context, mut fields: Box<RenewParams>) -> Ans
 }
 
 /// The new time to live of a renewed grant.
-fn lease_ms(lives: Lives) -> Result<u64, Problem> {
+fn lease_ms(lives: TtlParam) -> Result<u64, Problem> {
     let detail = match lives {
-        Lives::For(ttl) => return Ok(ttl.ms()),
-        Lives::Connected => "only a new claim can bind a lock to its connection",
-        Lives::Static => "a renewal needs a duration: it can't make the lock static",
+        TtlParam::For(ttl) => return Ok(ttl.ms()),
+        TtlParam::Connected => "only a new claim can bind a lock to its connection",
+        TtlParam::Static => "a renewal needs a duration: it can't make the lock static",
     };
     Err(Problem::bad_value("ttl", detail))
 }
 
 /// The locks of the grant of `key`, or some of them, with their new modes.
-fn converted(key: &Key, fields: &mut RenewParams) -> Result<Parts, Problem> {
+fn converted(key: &Key, fields: &mut RenewParams) -> Result<LockSet, Problem> {
     let detail = "a request renews or converts: what is converted keeps what is left of its life";
     refuse_if(fields.ttl.is_some(), "ttl", detail)?;
     refuse_if(fields.follows.is_some(), "follows", detail)?;
@@ -150,18 +159,18 @@ fn converted(key: &Key, fields: &mut RenewParams) -> Result<Parts, Problem> {
 }
 
 /// Changes the modes in which a grant holds its locks. The request may wait.
-async fn convert(context: Context, locks: Parts, fields: Box<RenewParams>) -> Answered {
+async fn convert(context: Context, locks: LockSet, fields: Box<RenewParams>) -> HandlerResult {
     let numbered = (fields.session, fields.seq, fields.done_through);
     let client = context.caller(numbered).await?;
     let proof = context.proof(fields.token, fields.signature, fields.session)?;
-    let wait_ms = fields.wait.map_or(0, Span::ms);
-    let ask = Ask::Convert(proof.convert(locks.clone(), wait_ms));
+    let wait_ms = fields.wait.map_or(0, ParsedDuration::ms);
+    let ask = ClientRequest::Convert(proof.convert(locks.clone(), wait_ms));
     let mut call = context.call(client, ask)?;
     call.key = fields.token.and_then(|token| token.key);
     match context.first(&mut call).await? {
         (Answer::Converted { fence }, _, slot) => Ok(ok(slot, &ConvertedBody::of(&locks, fence))),
         first => {
-            let waits = (client != Client::None, false);
+            let waits = (client != RetryIdentity::None, false);
             context
                 .wait_for(call, first, wait_ms, waits, Vec::new())
                 .await
@@ -169,8 +178,8 @@ async fn convert(context: Context, locks: Parts, fields: Box<RenewParams>) -> An
     }
 }
 
-pub(crate) async fn release(context: Context, fields: Box<ReleaseParams>) -> Answered {
-    let ask = Ask::Release {
+pub(crate) async fn release(context: Context, fields: Box<ReleaseParams>) -> HandlerResult {
+    let ask = ClientRequest::Release {
         proof: context.proof(fields.token, fields.signature, fields.session)?,
         all: fields.all_entries.unwrap_or_default(),
     };
@@ -181,7 +190,7 @@ pub(crate) async fn release(context: Context, fields: Box<ReleaseParams>) -> Ans
         ReleasedBody::of(&context.key(), fence, already, entered))
 }
 
-pub(crate) async fn show(context: Context, fields: Box<Inspect>) -> Answered {
+pub(crate) async fn show(context: Context, fields: Box<Inspect>) -> HandlerResult {
     let is_stale = fields.stale.unwrap_or_default();
     let key = context.key();
     match context.read(Query::Inspect { key }.ask(is_stale)).await? {
@@ -190,7 +199,7 @@ pub(crate) async fn show(context: Context, fields: Box<Inspect>) -> Answered {
     }
 }
 
-pub(crate) async fn list(context: Context, fields: Box<LocksParams>) -> Answered {
+pub(crate) async fn list(context: Context, fields: Box<LocksParams>) -> HandlerResult {
     let is_stale = fields.stale.unwrap_or_default();
     let prefix = fields.prefix.as_deref();
     let mut listing = Listing {
@@ -203,7 +212,7 @@ pub(crate) async fn list(context: Context, fields: Box<LocksParams>) -> Answered
         limit: fields.limit.unwrap_or(PAGE_DEFAULT),
     };
     let cursors = context.cursors();
-    if let Some(last) = cursors.read(fields.cursor.as_deref(), LastLock::parse)? {
+    if let Some(last) = cursors.read(fields.cursor.as_deref(), LockCursor::parse)? {
         last.go_on(&mut listing);
     }
     let order = listing.order.clone();

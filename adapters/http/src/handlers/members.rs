@@ -5,27 +5,27 @@
 
 use crate::context::{Context, refused};
 use crate::handlers::config::change::{hash, marked};
-use crate::request::authentication::Secure;
+use crate::request::authentication::ClusterTlsInfo;
 use crate::request::keys::to_hex;
 use crate::request::params::{ChangeParams, ROLES, requests};
 use crate::response::document::{documents, ok};
-use crate::response::problem::{Answered, Problem};
+use crate::response::problem::{HandlerResult, Problem};
 use sha2::{Digest as _, Sha256};
 use std::mem::take;
 use tenure_core::base::ids::{NodeId, Slot};
 use tenure_core::base::level::Level;
 use tenure_core::base::time::ClusterTime;
-use tenure_core::base::values::{self, Invitation, Span};
+use tenure_core::base::values::{self, Invitation, ParsedDuration};
 use tenure_core::config::{
-    Change, ConfigVersion, Member, PlannedRole, Principal, Role, Shared, UsedInvite,
+    Change, ConfigVersion, Member, PlannedRole, Principal, Role, SharedConfig, UsedInvite,
 };
-use tenure_core::node::input::{Admin, Ask};
+use tenure_core::node::input::{Admin, ClientRequest};
 use tenure_core::node::output::Failure;
 use tenure_core::protocol::answer::{Answer, Refusal};
-use tenure_core::protocol::command::{Client, Configure};
+use tenure_core::protocol::command::{Configure, RetryIdentity};
 use tenure_core::wire::codes::{self, Code};
 use tenure_host::log_refused_credential;
-use tenure_rt::tls::User;
+use tenure_rt::tls::AuthenticatedUser;
 
 requests! {
     NewMember { role, peer, client, http, location, by }
@@ -61,7 +61,7 @@ documents! {
     }
 
     /// The data that a server needs for its first start.
-    struct JoinedBody of(shared: &Shared, node: NodeId, genesis: &[u8], token_key: Option<String>) {
+    struct JoinedBody of(shared: &SharedConfig, node: NodeId, genesis: &[u8], token_key: Option<String>) {
         id: u64 = node.get(),
         cluster: String = shared.cluster().to_string(),
         /// Whether an operator must approve the server first.
@@ -77,36 +77,36 @@ documents! {
 }
 
 /// Adds a member. An operator starts it afterwards.
-pub(crate) async fn add(context: Context, fields: Box<NewMember>) -> Answered {
+pub(crate) async fn add(context: Context, fields: Box<NewMember>) -> HandlerResult {
     put_new(context, fields, None).await
 }
 
 /// Adds a member in the place of the one in the address.
-pub(crate) async fn replace(context: Context, fields: Box<NewMember>) -> Answered {
+pub(crate) async fn replace(context: Context, fields: Box<NewMember>) -> HandlerResult {
     let old = node_of(&context)?;
     put_new(context, fields, Some(old)).await
 }
 
-pub(crate) async fn remove(context: Context, fields: Box<ChangeParams>) -> Answered {
+pub(crate) async fn remove(context: Context, fields: Box<ChangeParams>) -> HandlerResult {
     change_one(context, fields.by, |node| Change::Remove { node }).await
 }
 
-pub(crate) async fn change_role(context: Context, fields: Box<ChangeRole>) -> Answered {
+pub(crate) async fn change_role(context: Context, fields: Box<ChangeRole>) -> HandlerResult {
     let role = fields.role;
     let role = role.ok_or_else(|| Problem::missing("role", ROLES))?;
     change_one(context, fields.by, |node| Change::Role { node, role }).await
 }
 
-pub(crate) async fn approve(context: Context, fields: Box<ChangeParams>) -> Answered {
+pub(crate) async fn approve(context: Context, fields: Box<ChangeParams>) -> HandlerResult {
     change_one(context, fields.by, |node| Change::Approve { node }).await
 }
 
-pub(crate) async fn drain(context: Context, fields: Box<ChangeParams>) -> Answered {
+pub(crate) async fn drain(context: Context, fields: Box<ChangeParams>) -> HandlerResult {
     let drains = true;
     change_one(context, fields.by, |node| Change::Drain { node, drains }).await
 }
 
-pub(crate) async fn undrain(context: Context, fields: Box<ChangeParams>) -> Answered {
+pub(crate) async fn undrain(context: Context, fields: Box<ChangeParams>) -> HandlerResult {
     let drains = false;
     change_one(context, fields.by, |node| Change::Drain { node, drains }).await
 }
@@ -116,18 +116,18 @@ async fn change_one(
     context: Context,
     by: Option<String>,
     change: impl FnOnce(NodeId) -> Change,
-) -> Answered {
+) -> HandlerResult {
     let node = node_of(&context)?;
-    let change = |shared: &Shared| Ok(change(known(shared, node)?.node));
+    let change = |shared: &SharedConfig| Ok(change(known(shared, node)?.node));
     context.configure(by, change).await
 }
 
 /// Changes the addresses and the location of a member.
-pub(crate) async fn place(context: Context, fields: Box<Places>) -> Answered {
+pub(crate) async fn place(context: Context, fields: Box<Places>) -> HandlerResult {
     let node = node_of(&context)?;
     let by = fields.by;
     let places = [fields.peer, fields.client, fields.http, fields.location];
-    let change = |shared: &Shared| {
+    let change = |shared: &SharedConfig| {
         let mut member = known(shared, node)?.clone();
         put_places(&mut member, places);
         Ok(Change::Member(member))
@@ -136,26 +136,26 @@ pub(crate) async fn place(context: Context, fields: Box<Places>) -> Answered {
 }
 
 /// Creates a secret with which one server may join.
-pub(crate) async fn invite(context: Context, fields: Box<InviteParams>) -> Answered {
+pub(crate) async fn invite(context: Context, fields: Box<InviteParams>) -> HandlerResult {
     let secret = draw_secret(context.state().keyring.now().cluster)?;
     let change = Change::Invite {
         secret_hash: hash_of(&secret),
         role: fields.role.unwrap_or_default(),
         approve: fields.approve.unwrap_or_default(),
-        ttl_ms: fields.invite_ttl.map_or(INVITE_MS, Span::ms),
+        ttl_ms: fields.invite_ttl.map_or(INVITE_MS, ParsedDuration::ms),
     };
     let (mark, slot) = context.change(fields.by, |_| Ok(change)).await?;
     Ok(marked(mark, slot, &InvitedBody::of(mark, secret)))
 }
 
 /// Withdraws an invitation.
-pub(crate) async fn uninvite(context: Context, fields: Box<Uninvite>) -> Answered {
+pub(crate) async fn uninvite(context: Context, fields: Box<Uninvite>) -> HandlerResult {
     let digest = |secret: String| hash_of(&Invitation::digits_of(&secret));
     let hash = fields.secret.map(digest);
     let begins = hash.map(|hash| to_hex(&hash)).or(fields.secret_hash);
     let detail = "name the invitation by its `secret` or `secret_hash`";
     let begins = begins.ok_or_else(|| Problem::missing("secret", detail))?;
-    let change = |shared: &Shared| {
+    let change = |shared: &SharedConfig| {
         let invites = shared.invites().iter().map(|invite| invite.secret_hash);
         let mut found = invites.filter(|hash| to_hex(hash).starts_with(&begins));
         match (found.next(), found.next()) {
@@ -172,7 +172,7 @@ pub(crate) async fn uninvite(context: Context, fields: Box<Uninvite>) -> Answere
 
 /// Why the invitation with this hash cannot be withdrawn. A used one may still give the token key to
 /// its server, so it is not called unknown.
-fn no_open_invitation(shared: &Shared, hash: Option<[u8; 32]>) -> Problem {
+fn no_open_invitation(shared: &SharedConfig, hash: Option<[u8; 32]>) -> Problem {
     let used = hash.and_then(|hash| shared.used_invite(&hash));
     let user = used.and_then(|used| shared.member(used.node));
     let Some(observer) = user.filter(|member| member.role == Role::Observer) else {
@@ -186,7 +186,7 @@ fn no_open_invitation(shared: &Shared, hash: Option<[u8; 32]>) -> Problem {
 
 /// Gives a server the data for its first start. The server has the secret of an invitation, or an
 /// operator has added it.
-pub(crate) async fn join(context: Context, fields: Box<JoinParams>) -> Answered {
+pub(crate) async fn join(context: Context, fields: Box<JoinParams>) -> HandlerResult {
     const WRONG: [Code; 3] = [
         codes::NOT_INVITED,
         codes::INVITATION_USED,
@@ -201,7 +201,7 @@ pub(crate) async fn join(context: Context, fields: Box<JoinParams>) -> Answered 
     })
 }
 
-async fn answer_join(context: Context, fields: Box<JoinParams>) -> Answered {
+async fn answer_join(context: Context, fields: Box<JoinParams>) -> HandlerResult {
     let places = [fields.peer, fields.client, fields.http, fields.location];
     let member = reachable(places)?;
     let (state, level) = (context.state(), fields.level);
@@ -211,7 +211,7 @@ async fn answer_join(context: Context, fields: Box<JoinParams>) -> Answered {
             let digits = Invitation::digits_of(&secret);
             let hash = hash_of(&digits);
             let cluster = state.keyring.now().cluster;
-            let is_current = |secure: &Secure| digits.ends_with(&*secure.authority);
+            let is_current = |secure: &ClusterTlsInfo| digits.ends_with(&*secure.authority);
             // An invitation ends with the token key of the authority that it names. An owner of a
             // dropped key may have kept one.
             if cluster.as_ref().is_some_and(|secure| !is_current(secure)) {
@@ -232,7 +232,7 @@ async fn answer_join(context: Context, fields: Box<JoinParams>) -> Answered {
             (shared, used.node, slot, token_key)
         }
         // At a port that is open to other machines, the number of a member proves nothing.
-        (None, Some(_)) if context.user() == User::Anonymous => {
+        (None, Some(_)) if context.user() == AuthenticatedUser::Anonymous => {
             return Err(Problem::unauthenticated());
         }
         (None, Some(id)) => {
@@ -254,7 +254,11 @@ async fn answer_join(context: Context, fields: Box<JoinParams>) -> Answered {
 /// gives access to everything. An operator must have approved it if that is required, and the
 /// invitation must not have expired. Otherwise a secret in the history of a shell would be useful
 /// for years.
-fn check_admitted(shared: &Shared, used: UsedInvite, now: ClusterTime) -> Result<(), Problem> {
+fn check_admitted(
+    shared: &SharedConfig,
+    used: UsedInvite,
+    now: ClusterTime,
+) -> Result<(), Problem> {
     let node = used.node;
     if used.until <= now {
         return Err(Problem::invitation_over());
@@ -281,7 +285,7 @@ fn check_level(context: &Context, known: Option<u8>) -> Result<(), Problem> {
 }
 
 /// The member with this number.
-fn known(shared: &Shared, node: NodeId) -> Result<&Member, Problem> {
+fn known(shared: &SharedConfig, node: NodeId) -> Result<&Member, Problem> {
     shared.member(node).ok_or_else(Problem::no_such_member)
 }
 
@@ -301,7 +305,7 @@ const fn joining(old: Option<NodeId>, new: Member) -> Change {
 /// The number of this new member, if an earlier attempt of the same request has added it, and the
 /// change that did so.
 fn put_before(
-    shared: &Shared,
+    shared: &SharedConfig,
     old: Option<NodeId>,
     new: &Member,
 ) -> Option<(NodeId, ConfigVersion)> {
@@ -316,14 +320,14 @@ fn put_before(
 }
 
 /// The number for the next new member, which no member ever had.
-fn next_node(shared: &Shared) -> NodeId {
+fn next_node(shared: &SharedConfig) -> NodeId {
     NodeId::new(shared.node_last().get() + 1)
 }
 
 /// The addresses of a member for its peers, for native clients and for HTTP, and its location.
-type Placed = [Option<String>; 4];
+type MemberAddresses = [Option<String>; 4];
 
-fn put_places(member: &mut Member, [peer, client, http, location]: Placed) {
+fn put_places(member: &mut Member, [peer, client, http, location]: MemberAddresses) {
     member.peer = peer.unwrap_or(take(&mut member.peer));
     member.client = client.unwrap_or(take(&mut member.client));
     member.http = http.unwrap_or(take(&mut member.http));
@@ -331,7 +335,7 @@ fn put_places(member: &mut Member, [peer, client, http, location]: Placed) {
 }
 
 /// A new member, which has at least an address for its peers.
-fn reachable(places: Placed) -> Result<Member, Problem> {
+fn reachable(places: MemberAddresses) -> Result<Member, Problem> {
     let mut member = Member::default();
     put_places(&mut member, places);
     if member.peer.is_empty() {
@@ -343,7 +347,7 @@ fn reachable(places: Placed) -> Result<Member, Problem> {
 
 /// Refuses a new member with the peer address of an existing one, since one server cannot be two
 /// members. A member that is being removed has given up its address.
-fn is_new(shared: &Shared, new: &Member) -> Result<(), Problem> {
+fn is_new(shared: &SharedConfig, new: &Member) -> Result<(), Problem> {
     let mut members = shared.members().iter();
     let there =
         members.find(|member| member.peer == new.peer && member.next != Some(PlannedRole::Leave));
@@ -360,7 +364,7 @@ fn hash_of(secret: &str) -> [u8; 32] {
 
 /// Draws a secret of 64 hex digits. In a cluster with TLS the second half is the ID of the
 /// authority, by which a server that joins recognizes the others.
-fn draw_secret(cluster: Option<Secure>) -> Result<String, Problem> {
+fn draw_secret(cluster: Option<ClusterTlsInfo>) -> Result<String, Problem> {
     let mut secret = [0; 32];
     getrandom::fill(&mut secret).map_err(|error| {
         tracing::error!(%error, "the system has no random numbers for a secret");
@@ -374,7 +378,7 @@ fn draw_secret(cluster: Option<Secure>) -> Result<String, Problem> {
 
 /// When the valid invitation with this secret expires, or why there is none.
 fn check_invited(
-    shared: &Shared,
+    shared: &SharedConfig,
     hash: &[u8; 32],
     now: ClusterTime,
 ) -> Result<ClusterTime, Problem> {
@@ -390,7 +394,7 @@ fn check_invited(
 
 /// Adds a member, which replaces `old` if that is given, and returns its number. A retry gets the
 /// same answer, since the first one may have been lost.
-async fn put_new(context: Context, fields: Box<NewMember>, old: Option<NodeId>) -> Answered {
+async fn put_new(context: Context, fields: Box<NewMember>, old: Option<NodeId>) -> HandlerResult {
     let places = [fields.peer, fields.client, fields.http, fields.location];
     let mut member = reachable(places)?;
     member.role = fields.role.unwrap_or_default();
@@ -400,7 +404,7 @@ async fn put_new(context: Context, fields: Box<NewMember>, old: Option<NodeId>) 
             return Ok(marked(mark, slot, &NewBody::of(mark, node, true)));
         }
     }
-    let new = |shared: &Shared| {
+    let new = |shared: &SharedConfig| {
         match old {
             Some(old) => drop(known(shared, old)?),
             None => is_new(shared, &member)?,
@@ -419,7 +423,7 @@ async fn let_in(
     hash: [u8; 32],
     mut member: Member,
     level: Option<u8>,
-) -> Result<(Shared, UsedInvite, Slot, ClusterTime), Problem> {
+) -> Result<(SharedConfig, UsedInvite, Slot, ClusterTime), Problem> {
     // Below level 3 the configuration may forget this with the join.
     let mut seen_end = None;
     for _ in 0..JOIN_TRIES {
@@ -451,8 +455,8 @@ async fn let_in(
                 member: member.clone(),
             },
         };
-        let ask = Ask::Admin(Admin::Configure(configure));
-        match context.decide(Client::None, ask).await? {
+        let ask = ClientRequest::Admin(Admin::Configure(configure));
+        match context.decide(RetryIdentity::None, ask).await? {
             // Read the configuration again, so that the answer is what the log has.
             (Answer::Configured { .. } | Answer::Refused(Refusal::ConfigMoved { .. }), _) => {}
             (answer, slot) => return Err(refused(answer, slot)),
@@ -467,7 +471,7 @@ async fn join_as(
     context: &Context,
     node: NodeId,
     member: &Member,
-) -> Result<(Shared, Slot), Problem> {
+) -> Result<(SharedConfig, Slot), Problem> {
     let (shared, slot, _) = context.read_config(false).await?;
     let found = known(&shared, node)?;
     if found.role != Role::Observer {

@@ -10,9 +10,9 @@ use tenure_core::base::ids::{ChangeId, Fence, RequestId, RequestSeq, SessionId};
 use tenure_core::base::token::{Bound, SessionText, Signature, TokenText};
 use tenure_core::base::values;
 use tenure_core::config::Principal;
-use tenure_core::node::input::{Ask, Proof};
+use tenure_core::node::input::{ClientRequest, Proof};
 use tenure_core::node::output::{Failure, Reply};
-use tenure_core::protocol::command::Client;
+use tenure_core::protocol::command::RetryIdentity;
 
 /// The maximum size of an `Idempotency-Key`.
 const IDEMPOTENCY_KEY_BYTES_MAX: usize = 255;
@@ -24,7 +24,7 @@ pub(crate) type SessionNumbers = (Option<SessionText>, Option<RequestSeq>, Optio
 impl Context {
     /// The client of this request, by which a retry is recognized. Every request proves its
     /// session, since the next one may go to another server.
-    pub(crate) async fn caller(&self, numbered: SessionNumbers) -> Result<Client, Problem> {
+    pub(crate) async fn caller(&self, numbered: SessionNumbers) -> Result<RetryIdentity, Problem> {
         let client = client_in(self.keyed()?, numbered)?;
         if let (Some(session), ..) = numbered {
             self.prove(session).await?;
@@ -56,24 +56,24 @@ impl Context {
 
     async fn prove(&self, shown: SessionText) -> Result<(), Problem> {
         let SessionText { session, secret } = shown;
-        match self.read(Ask::Resume { session, secret }).await? {
+        match self.read(ClientRequest::Resume { session, secret }).await? {
             Reply::Resumed => Ok(()),
             reply => Err(unexpected(reply)),
         }
     }
 
     /// The key of the request, if it has one.
-    pub(crate) fn keyed(&self) -> Result<Client, Problem> {
+    pub(crate) fn keyed(&self) -> Result<RetryIdentity, Problem> {
         const NAME: &str = "Idempotency-Key";
         let Some(value) = only(self.headers(), NAME)? else {
-            return Ok(Client::None);
+            return Ok(RetryIdentity::None);
         };
         let len = value.len();
         if len == 0 || len > IDEMPOTENCY_KEY_BYTES_MAX {
             let detail = format!("{len} bytes; from 1 to {IDEMPOTENCY_KEY_BYTES_MAX}");
             return Err(Problem::bad_value(NAME, detail));
         }
-        Ok(Client::Key(request_id(value.as_bytes())))
+        Ok(RetryIdentity::Key(request_id(value.as_bytes())))
     }
 
     /// The grant that the request is about, with its proof.
@@ -126,9 +126,9 @@ impl Context {
 
 /// The number of the request in its session, its key, or neither.
 fn client_in(
-    keyed: Client,
+    keyed: RetryIdentity,
     (session, seq, done_through): SessionNumbers,
-) -> Result<Client, Problem> {
+) -> Result<RetryIdentity, Problem> {
     let (session, seq) = match (session, seq) {
         (Some(shown), Some(seq)) => (shown.session, seq),
         (None, Some(_)) => {
@@ -142,12 +142,12 @@ fn client_in(
         (_, None) => return Ok(keyed),
     };
     let detail = "a request with `seq` needs no key: a retry has the same `seq`";
-    refuse_if(keyed != Client::None, "Idempotency-Key", detail)?;
+    refuse_if(keyed != RetryIdentity::None, "Idempotency-Key", detail)?;
     refuse_if(seq.get() == 0, "seq", "the first request is number 1")?;
     let done_through = done_through.unwrap_or_else(|| seq.before());
     let detail = "it must be lower than `seq`: the answer to this request has not arrived yet";
     refuse_if(done_through >= seq, "done_through", detail)?;
-    Ok(Client::Session {
+    Ok(RetryIdentity::Session {
         id: session,
         seq,
         done_through,
@@ -155,10 +155,10 @@ fn client_in(
 }
 
 /// Requires a number, which every request of a session that changes something has.
-pub(crate) fn has_number(client: Client) -> Result<(), Problem> {
+pub(crate) fn has_number(client: RetryIdentity) -> Result<(), Problem> {
     let detail =
         "number the requests of the session: the first is 1, and a retry has the same number";
-    matches!(client, Client::Session { .. })
+    matches!(client, RetryIdentity::Session { .. })
         .then_some(())
         .ok_or_else(|| Problem::missing("seq", detail))
 }

@@ -12,18 +12,18 @@ use crate::handlers::acquire::wait::location;
 use crate::handlers::lock_bodies::GrantBody;
 use crate::handlers::tickets::WaitingBody;
 use crate::request::cursor::{Cursors, PAGE_DEFAULT};
-use crate::request::params::{Lives, requests};
+use crate::request::params::{TtlParam, requests};
 use crate::response::document::{documents, labelled, lossy, ok, texts};
-use crate::response::problem::{Answered, Problem};
+use crate::response::problem::{HandlerResult, Problem};
 use bytes::Bytes;
 use std::borrow::Cow;
 use tenure_core::base::ids::{Fence, SessionId};
 use tenure_core::base::limits::TTL_MS_DEFAULT;
 use tenure_core::base::token::{SessionText, Token, TokenText};
-use tenure_core::node::input::{Ask, Query};
+use tenure_core::node::input::{ClientRequest, Query};
 use tenure_core::node::output::Reply;
-use tenure_core::protocol::answer::{Answer, Grant, Taken};
-use tenure_core::protocol::command::Client;
+use tenure_core::protocol::answer::{Answer, Grant, TakenGrant};
+use tenure_core::protocol::command::RetryIdentity;
 use tenure_core::protocol::session_name::{canonical, pairs};
 use tenure_core::query::{SessionContents, SessionPage, SessionQuery, SessionView};
 
@@ -55,7 +55,7 @@ documents! {
     }
 
     /// A session after a keep-alive.
-    struct KeptBody of(session: SessionId, ttl_ms: u64, taken: &[Taken]) {
+    struct KeptBody of(session: SessionId, ttl_ms: u64, taken: &[TakenGrant]) {
         session: String = session.to_hex(),
         ttl_ms: u64,
         /// Grants that operators took or revoked.
@@ -63,7 +63,7 @@ documents! {
     }
 
     /// A grant that an operator took or revoked.
-    struct TakenBody of(taken: &Taken) {
+    struct TakenBody of(taken: &TakenGrant) {
         /// The fence of the grant.
         fence: u64 = taken.fence.get(),
         /// The time until the grant ends. 0 if it has ended.
@@ -119,7 +119,7 @@ fn with_token<'a>(context: &Context, (grant, &token): (&'a Grant, &Token)) -> Gr
 }
 
 /// Lists the sessions.
-pub(crate) async fn list(context: Context, fields: Box<ListSessions>) -> Answered {
+pub(crate) async fn list(context: Context, fields: Box<ListSessions>) -> HandlerResult {
     let is_stale = fields.stale.unwrap_or_default();
     let cursors = context.cursors();
     let after = cursors.read(fields.cursor.as_deref(), SessionId::from_hex)?;
@@ -138,17 +138,17 @@ pub(crate) async fn list(context: Context, fields: Box<ListSessions>) -> Answere
     }
 }
 
-pub(crate) async fn open(context: Context, fields: Box<OpenSession>) -> Answered {
+pub(crate) async fn open(context: Context, fields: Box<OpenSession>) -> HandlerResult {
     let ttl_ms = match fields.ttl {
         None => TTL_MS_DEFAULT,
-        Some(Lives::For(ttl)) => ttl.ms(),
-        Some(Lives::Static | Lives::Connected) => {
+        Some(TtlParam::For(ttl)) => ttl.ms(),
+        Some(TtlParam::Static | TtlParam::Connected) => {
             let detail = "a session needs a ttl, which keep-alives renew";
             return Err(Problem::bad_value("ttl", detail));
         }
     };
     let identifier = Bytes::from(fields.identifier.unwrap_or_default());
-    let ask = Ask::OpenSession {
+    let ask = ClientRequest::OpenSession {
         ttl_ms,
         identifier: identifier.clone(),
         threads: fields.threads.unwrap_or_default(),
@@ -171,7 +171,7 @@ pub(crate) async fn open(context: Context, fields: Box<OpenSession>) -> Answered
 }
 
 /// Shows a session to its client.
-pub(crate) async fn show(context: Context, fields: Box<ShowSession>) -> Answered {
+pub(crate) async fn show(context: Context, fields: Box<ShowSession>) -> HandlerResult {
     let session = context.proved_session(fields.session).await?;
     let cursors = context.cursors();
     let fence = |text: &str| text.parse().map(Fence::new).ok();
@@ -194,19 +194,19 @@ pub(crate) async fn show(context: Context, fields: Box<ShowSession>) -> Answered
 }
 
 /// Closes a session and ends its grants.
-pub(crate) async fn close(context: Context, fields: Box<InSession>) -> Answered {
+pub(crate) async fn close(context: Context, fields: Box<InSession>) -> HandlerResult {
     let session = context.proved_session(fields.session).await?;
-    let ask = Ask::CloseSession { session };
+    let ask = ClientRequest::CloseSession { session };
     let decided = context.decide(context.keyed()?, ask).await?;
     respond!(decided, Answer::SessionClosed { session } => ClosedBody::of(session))
 }
 
-pub(crate) async fn keep_alive(context: Context, fields: Box<InSession>) -> Answered {
+pub(crate) async fn keep_alive(context: Context, fields: Box<InSession>) -> HandlerResult {
     // As a renewal, a keep-alive is never answered from a stored result (rule 15).
     context.keyed()?;
     let session = context.proved_session(fields.session).await?;
-    let ask = Ask::KeepAlive { session };
-    let decided = context.decide(Client::None, ask).await?;
+    let ask = ClientRequest::KeepAlive { session };
+    let decided = context.decide(RetryIdentity::None, ask).await?;
     respond!(decided, Answer::KeptAlive { ttl_ms, taken, .. } =>
         KeptBody::of(session, ttl_ms, &taken))
 }

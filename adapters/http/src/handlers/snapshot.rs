@@ -2,7 +2,7 @@
 
 use crate::context::{Context, unexpected};
 use crate::response::document::of_kind;
-use crate::response::problem::{Answered, Problem};
+use crate::response::problem::{HandlerResult, Problem};
 use crate::transport::body::Body;
 use bytes::Bytes;
 use http::{HeaderValue, StatusCode};
@@ -12,9 +12,9 @@ use std::io::{self, Chain, Cursor, Read as _};
 use std::path::Path;
 use std::pin::Pin;
 use std::task::{self, Poll};
-use tenure_core::node::input::{Ask, Query};
+use tenure_core::node::input::{ClientRequest, Query};
 use tenure_core::node::output::{Failure, Reply};
-use tenure_core::wal::backup::{BackupHeader, KeyMark};
+use tenure_core::wal::backup::{BackupHeader, KeyFingerprint};
 use tenure_rt::clock;
 
 /// The type of a backup.
@@ -23,10 +23,10 @@ pub(crate) const BINARY: &str = "application/octet-stream";
 /// microseconds for a snapshot that was just written.
 const PIECE_BYTES: u64 = 64 << 10;
 
-pub(crate) async fn save(context: Context, _: Box<()>) -> Answered {
+pub(crate) async fn save(context: Context, _: Box<()>) -> HandlerResult {
     // Before the request, so that the backup has all that was answered until then.
     let taken = clock::since_1970();
-    let id = match context.read(Ask::Read(Query::Snapshot)).await? {
+    let id = match context.read(ClientRequest::Read(Query::Snapshot)).await? {
         Reply::Snapshot { id } => id,
         reply => return Err(unexpected(reply)),
     };
@@ -35,7 +35,9 @@ pub(crate) async fn save(context: Context, _: Box<()>) -> Answered {
         cluster: context.config().cluster(),
         id,
         taken,
-        token_key: keyring.signer().map(|signer| KeyMark::of(signer.key_id())),
+        token_key: keyring
+            .signer()
+            .map(|signer| KeyFingerprint::of(signer.key_id())),
         undecided: 0,
     };
     let path = (context.state().snapshot_path)(id);

@@ -1,12 +1,12 @@
 //! The status of each server, as that server reports it. These are the numbers of the metrics, for
 //! people and their tools.
 
-use crate::client::{Ask as Asked, ask_at};
+use crate::client::{HttpRequest as Asked, ask_at};
 use crate::context::{AppState, Context};
 use crate::handlers::config::change::hash;
 use crate::handlers::config::role;
 use crate::response::document::{documents, plain};
-use crate::response::problem::{Answered, Problem};
+use crate::response::problem::{HandlerResult, Problem};
 use crate::state::keyring::Keyring;
 use prometheus::proto::{Metric, MetricFamily};
 use serde::Deserialize;
@@ -15,7 +15,7 @@ use std::time::Duration;
 use tenure_core::base::ids::{NodeId, TraceId};
 use tenure_core::base::level::Level;
 use tenure_core::config::{Config, Member};
-use tenure_core::node::input::Ask;
+use tenure_core::node::input::ClientRequest;
 use tenure_core::node::output::{Failure, Reply};
 use tenure_rt::clock::{self, millis};
 use tenure_rt::net::Dialer;
@@ -32,7 +32,7 @@ documents! {
         state: &AppState,
         config: &Config,
         keyring: &Keyring,
-        numbers: &Numbers,
+        numbers: &MetricValues,
         leader: Option<NodeId>,
         refuses: Option<Problem>,
     ) {
@@ -96,7 +96,7 @@ documents! {
     /// Counts of events that should never happen, since the server started.
     #[derive(Clone, Debug, Default, Deserialize)]
     #[serde(default)]
-    struct FaultsBody of(numbers: &Numbers) {
+    struct FaultsBody of(numbers: &MetricValues) {
         clock: u64 = numbers.of_label("tenure_faults_total", "clock"),
         lost_data: u64 = numbers.of_label("tenure_faults_total", "lost_data"),
         snapshot: u64 = numbers.of_label("tenure_faults_total", "snapshot"),
@@ -105,7 +105,7 @@ documents! {
     /// The usage of its disk.
     #[derive(Clone, Debug, Default, Deserialize)]
     #[serde(default)]
-    struct DiskBody of(numbers: &Numbers) {
+    struct DiskBody of(numbers: &MetricValues) {
         log_bytes: u64 = numbers.of_label("tenure_disk_used_bytes", "log"),
         snapshots_bytes: u64 = numbers.of_label("tenure_disk_used_bytes", "snapshots"),
         free_bytes: u64 = numbers.whole("tenure_disk_free_bytes"),
@@ -130,13 +130,13 @@ documents! {
 }
 
 /// The status of this server.
-pub(crate) async fn one(context: Context, _: Box<()>) -> Answered {
+pub(crate) async fn one(context: Context, _: Box<()>) -> HandlerResult {
     context.sees_everything().await?;
     Ok(plain(&status(&context).await))
 }
 
 /// The status of all servers.
-pub(crate) async fn all(context: Context, _: Box<()>) -> Answered {
+pub(crate) async fn all(context: Context, _: Box<()>) -> HandlerResult {
     context.sees_everything().await?;
     let asked = context.clone();
     let ask = async { to_raw_value(&ask_all(asked).await).expect("a status is always JSON") };
@@ -198,7 +198,7 @@ async fn ask_other(dialer: &Dialer, http: &str, trace: TraceId) -> Result<Status
 async fn status(context: &Context) -> StatusBody {
     let context = &context.itself();
     let (state, config) = (context.state(), context.config());
-    let leader = match clock::timeout(PATIENCE / 2, context.read(Ask::Servers)).await {
+    let leader = match clock::timeout(PATIENCE / 2, context.read(ClientRequest::Servers)).await {
         Some(Ok(Reply::Servers { leader, .. })) => leader,
         _ => None,
     };
@@ -209,15 +209,15 @@ async fn status(context: &Context) -> StatusBody {
         }
         _ => None,
     };
-    let numbers = Numbers(state.metrics.registry.gather());
+    let numbers = MetricValues(state.metrics.registry.gather());
     let keyring = state.keyring.now();
     StatusBody::of(state, &config, &keyring, &numbers, leader, refuses)
 }
 
 /// The current values of the metrics.
-pub(crate) struct Numbers(Vec<MetricFamily>);
+pub(crate) struct MetricValues(Vec<MetricFamily>);
 
-impl Numbers {
+impl MetricValues {
     fn series(&self, name: &str) -> &[Metric] {
         let family = self.0.iter().find(|family| family.name() == name);
         family.map_or(&[], MetricFamily::get_metric)

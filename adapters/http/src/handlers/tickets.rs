@@ -6,18 +6,19 @@ use crate::handlers::retry_identity::has_number;
 use crate::request::cursor::{Cursors, PAGE_DEFAULT};
 use crate::request::params::requests;
 use crate::response::document::{documents, fence_of, labelled, lossy, ok, ticket_of};
-use crate::response::problem::{Answered, Problem};
+use crate::response::problem::{HandlerResult, Problem};
 use bytes::Bytes;
 use std::borrow::Cow;
 use tenure_core::base::ids::{SessionId, TicketId};
 use tenure_core::base::limits::SESSION_SHOWN_MAX;
-use tenure_core::base::values::Span;
-use tenure_core::node::input::{Ask, Query, Watch, Watched};
+use tenure_core::base::values::ParsedDuration;
+use tenure_core::node::input::{ClientRequest, Query, Watch, Watched};
 use tenure_core::node::output::Reply;
 use tenure_core::protocol::answer::{Answer, LimitFull, Refusal};
 use tenure_core::protocol::key::path_prefix;
 use tenure_core::query::{
-    BlockedView, BlockerView, PlaceView, TicketPage, TicketQuery, WaitingView, including_reserved,
+    BlockedView, BlockerView, PositionView, TicketPage, TicketQuery, WaitingView,
+    including_reserved,
 };
 use tenure_core::wire::codes;
 
@@ -30,7 +31,7 @@ requests! {
 
 documents! {
     /// The position of a waiting claim.
-    struct PlaceBody<'a> of(place: &'a PlaceView) {
+    struct PlaceBody<'a> of(place: &'a PositionView) {
         ticket: String = place.ticket.to_string(),
         position: u64 = place.position,
         /// The claims directly before it in the queue.
@@ -96,7 +97,7 @@ documents! {
 }
 
 /// Lists the waiting claims, the oldest first.
-pub(crate) async fn list(context: Context, fields: Box<Tickets>) -> Answered {
+pub(crate) async fn list(context: Context, fields: Box<Tickets>) -> HandlerResult {
     let is_stale = fields.stale.unwrap_or_default();
     let number = |text: &str| text.parse().map(TicketId::new).ok();
     let cursors = context.cursors();
@@ -118,9 +119,9 @@ pub(crate) async fn list(context: Context, fields: Box<Tickets>) -> Answered {
 }
 
 /// Shows the position of a claim, or waits until it changes.
-pub(crate) async fn show(context: Context, fields: Box<Place>) -> Answered {
+pub(crate) async fn show(context: Context, fields: Box<Place>) -> HandlerResult {
     let ticket = ticket_in(&context)?;
-    let wait_ms = fields.wait.map(Span::ms);
+    let wait_ms = fields.wait.map(ParsedDuration::ms);
     let ask = match wait_ms {
         None if fields.position.is_some() => {
             let detail = "`position` needs `wait`: how long to wait for another position";
@@ -130,12 +131,12 @@ pub(crate) async fn show(context: Context, fields: Box<Place>) -> Answered {
         Some(wait_ms) => {
             let position = fields.position.unwrap_or_default();
             let what = Watched::Position { ticket, position };
-            Ask::Watch(Watch { what, wait_ms })
+            ClientRequest::Watch(Watch { what, wait_ms })
         }
     };
     // Only this server answers a request that waits.
-    let mut is_stale = matches!(ask, Ask::Stale(_) | Ask::Watch(_));
-    let waits = matches!(ask, Ask::Watch(_));
+    let mut is_stale = matches!(ask, ClientRequest::Stale(_) | ClientRequest::Watch(_));
+    let waits = matches!(ask, ClientRequest::Watch(_));
     let mut heard = context.read(ask).await;
     if waits && heard.as_ref().is_err_and(|it| it.is(codes::NO_QUORUM)) {
         // This server may only not know the ticket yet. Then the log does.
@@ -152,14 +153,16 @@ pub(crate) async fn show(context: Context, fields: Box<Place>) -> Answered {
 }
 
 /// Cancels a claim.
-pub(crate) async fn cancel(context: Context, fields: Box<CancelParams>) -> Answered {
+pub(crate) async fn cancel(context: Context, fields: Box<CancelParams>) -> HandlerResult {
     let ticket = ticket_in(&context)?;
     let numbered = (fields.session, fields.seq, fields.done_through);
     let client = context.caller(numbered).await?;
     if fields.session.is_some() {
         has_number(client)?;
     }
-    let decided = context.decide(client, Ask::Cancel { ticket }).await?;
+    let decided = context
+        .decide(client, ClientRequest::Cancel { ticket })
+        .await?;
     respond!(decided, Answer::Cancelled { ticket } => CancelledBody::of(ticket))
 }
 

@@ -6,7 +6,7 @@ use crate::request::credentials::KEY_PREFIX;
 use crate::request::keys::to_hex;
 use crate::request::params::{ChangeParams, Inspect, requests};
 use crate::response::document::{documents, labelled, ok};
-use crate::response::problem::{Answered, Problem, refuse_if};
+use crate::response::problem::{HandlerResult, Problem, refuse_if};
 use crate::state::keyring::Keyring;
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
@@ -14,15 +14,15 @@ use std::time::Duration;
 use tenure_core::base::ids::ZoneId;
 use tenure_core::base::limits::API_KEY_MS_MAX;
 use tenure_core::base::time::ClusterTime;
-use tenure_core::base::values::Span;
+use tenure_core::base::values::ParsedDuration;
 use tenure_core::config::{
-    ApiKeyRecord, Change, ConfigVersion, KeyHash, Right, Rule, Shared, UserQuota, Verb,
+    ApiKeyRecord, Change, ConfigVersion, KeyHash, Right, Rule, SharedConfig, UserQuota, Verb,
 };
-use tenure_core::node::input::Ask;
+use tenure_core::node::input::ClientRequest;
 use tenure_core::node::output::{Failure, Reply};
 use tenure_core::protocol::key::{locks_named, locks_text};
 use tenure_rt::clock::millis;
-use tenure_rt::tls::Enrolled;
+use tenure_rt::tls::PinnedCertificate;
 
 requests! {
     NewUser { user, right, zone, max_locks, rate, key_ttl, certificate, by }
@@ -35,7 +35,7 @@ const KEY_MS: u64 = 365 * 24 * 3_600_000;
 
 documents! {
     /// All users with their rights.
-    struct UsersBody<'a> of(shared: &'a Shared, now: ClusterTime, signer: &str) {
+    struct UsersBody<'a> of(shared: &'a SharedConfig, now: ClusterTime, signer: &str) {
         /// How requests are handled that no rule allows. `on`: they are refused. `warn`: they are done,
         /// and logged. `off`: they are done.
         rights: &'static str = shared.rights().enforcement().name(),
@@ -62,7 +62,7 @@ documents! {
     }
 
     /// A right that a rule gives.
-    struct RightBody<'a> of(shared: &'a Shared, right: &Right) {
+    struct RightBody<'a> of(shared: &'a SharedConfig, right: &Right) {
         verb: &'static str = right.verb.name(),
         /// The locks. `*` at the end stands for the rest of a name, and `{_queue="deploys", *}` for all
         /// locks with these pairs.
@@ -77,7 +77,7 @@ documents! {
     }
 
     /// A rule, with its user and the right.
-    struct RuleBody<'a> of(shared: &'a Shared, rule: &'a Rule) {
+    struct RuleBody<'a> of(shared: &'a SharedConfig, rule: &'a Rule) {
         user: &'a str = &rule.user,
         #[serde(flatten)]
         right: RightBody<'a> = RightBody::of(shared, &rule.right),
@@ -104,7 +104,7 @@ documents! {
     }
 
     /// The user that sends the request, with its rights.
-    struct MeBody<'a> of(shared: &'a Shared, user: String, rights: &[Right]) {
+    struct MeBody<'a> of(shared: &'a SharedConfig, user: String, rights: &[Right]) {
         /// The name of the user. null for a client without an API key at a port that requires none.
         user: Option<String> = (!user.is_empty()).then_some(user),
         rights: Vec<RightBody<'a>> = rights.iter().map(|it| RightBody::of(shared, it)).collect(),
@@ -112,7 +112,7 @@ documents! {
 }
 
 /// The users that have an API key or a rule, sorted by name.
-fn users_of<'a>(shared: &'a Shared, now: ClusterTime, signer: &str) -> Vec<UserBody<'a>> {
+fn users_of<'a>(shared: &'a SharedConfig, now: ClusterTime, signer: &str) -> Vec<UserBody<'a>> {
     let ending = shared.rights().keys_in_use(now).into_iter();
     let ending = ending.filter(|key| key.ends_soon(now)).map(|key| key.hash);
     let ending: BTreeSet<KeyHash> = ending.collect();
@@ -130,7 +130,7 @@ fn users_of<'a>(shared: &'a Shared, now: ClusterTime, signer: &str) -> Vec<UserB
 }
 
 /// Lists the users.
-pub(crate) async fn list(context: Context, fields: Box<Inspect>) -> Answered {
+pub(crate) async fn list(context: Context, fields: Box<Inspect>) -> HandlerResult {
     let is_stale = fields.stale.unwrap_or_default();
     let (shared, slot, now) = context.read_config(is_stale).await?;
     let signer = context.state().keyring.now().signer;
@@ -139,8 +139,8 @@ pub(crate) async fn list(context: Context, fields: Box<Inspect>) -> Answered {
 }
 
 /// Shows the user that sends the request.
-pub(crate) async fn me(context: Context, _: Box<()>) -> Answered {
-    match context.read(Ask::Me).await? {
+pub(crate) async fn me(context: Context, _: Box<()>) -> HandlerResult {
+    match context.read(ClientRequest::Me).await? {
         Reply::Me { user, rights, slot } => {
             let config = context.config();
             Ok(ok(slot, &MeBody::of(config.shared(), user, &rights)))
@@ -150,12 +150,12 @@ pub(crate) async fn me(context: Context, _: Box<()>) -> Answered {
 }
 
 /// Adds a user with an API key, and optionally a right.
-pub(crate) async fn add(context: Context, fields: Box<NewUser>) -> Answered {
+pub(crate) async fn add(context: Context, fields: Box<NewUser>) -> HandlerResult {
     let user = fields.user;
     let user = user.ok_or_else(|| Problem::missing("user", "the name of the user is required"))?;
     let (right, zone) = (fields.right, fields.zone);
     let limits = [fields.max_locks, fields.rate];
-    let new = |shared: &Shared, user: &str| {
+    let new = |shared: &SharedConfig, user: &str| {
         let mut keys = shared.rights().keys().iter();
         if keys.any(|key| key.user == user) {
             let detail = format!(
@@ -177,16 +177,16 @@ pub(crate) async fn add(context: Context, fields: Box<NewUser>) -> Answered {
 }
 
 /// Gives a user another API key.
-pub(crate) async fn give_key(context: Context, fields: Box<NewKeyParams>) -> Answered {
+pub(crate) async fn give_key(context: Context, fields: Box<NewKeyParams>) -> HandlerResult {
     let user = context.name()?;
-    let known = |shared: &Shared, user: &str| is_known(shared, user).map(|()| None);
+    let known = |shared: &SharedConfig, user: &str| is_known(shared, user).map(|()| None);
     give(context, user, *fields, known).await
 }
 
 /// Removes the API keys of a user, and the rules for exactly this name.
-pub(crate) async fn remove(context: Context, fields: Box<ChangeParams>) -> Answered {
+pub(crate) async fn remove(context: Context, fields: Box<ChangeParams>) -> HandlerResult {
     let user = context.name()?;
-    let remove = |shared: &Shared| {
+    let remove = |shared: &SharedConfig| {
         is_known(shared, &user)?;
         Ok(Change::RemoveUser(user))
     };
@@ -194,10 +194,10 @@ pub(crate) async fn remove(context: Context, fields: Box<ChangeParams>) -> Answe
 }
 
 /// Gives a user a right. Limits that the request does not name stay as they are.
-pub(crate) async fn allow(context: Context, fields: Box<GivenRight>) -> Answered {
+pub(crate) async fn allow(context: Context, fields: Box<GivenRight>) -> HandlerResult {
     let user = context.name()?;
     let limits = [fields.max_locks, fields.rate];
-    let allow = |shared: &Shared, right: Right| {
+    let allow = |shared: &SharedConfig, right: Right| {
         let right = limited_as_before(shared, &user, right, limits);
         Change::Allow(Rule { user, right })
     };
@@ -206,7 +206,12 @@ pub(crate) async fn allow(context: Context, fields: Box<GivenRight>) -> Answered
 
 /// A right that a user gets, with the limits that it has already and that the request does not
 /// name.
-fn limited_as_before(shared: &Shared, user: &str, right: Right, named: UserQuotaFields) -> Right {
+fn limited_as_before(
+    shared: &SharedConfig,
+    user: &str,
+    right: Right,
+    named: UserQuotaFields,
+) -> Right {
     let user = user.into();
     let mut rule = Rule { user, right };
     if let Some(known) = shared.rights().rule_like(&rule) {
@@ -218,28 +223,28 @@ fn limited_as_before(shared: &Shared, user: &str, right: Right, named: UserQuota
     rule.right
 }
 
-pub(crate) async fn disallow(context: Context, fields: Box<GivenRight>) -> Answered {
+pub(crate) async fn disallow(context: Context, fields: Box<GivenRight>) -> HandlerResult {
     let user = context.name()?;
-    let disallow = |_: &Shared, right: Right| Change::Disallow(Rule { user, right });
+    let disallow = |_: &SharedConfig, right: Right| Change::Disallow(Rule { user, right });
     change_right(context, fields, disallow).await
 }
 
 async fn change_right(
     context: Context,
     fields: Box<GivenRight>,
-    change: impl FnOnce(&Shared, Right) -> Change,
-) -> Answered {
+    change: impl FnOnce(&SharedConfig, Right) -> Change,
+) -> HandlerResult {
     let right = fields.right;
     let right = right.ok_or_else(|| Problem::missing("right", RIGHTS))?;
     let (zone, limits) = (fields.zone, [fields.max_locks, fields.rate]);
-    let change = |shared: &Shared| {
+    let change = |shared: &SharedConfig| {
         let right = right_of(shared, &right, zone.as_deref(), limits)?;
         Ok(change(shared, right))
     };
     context.configure(fields.by, change).await
 }
 
-fn is_known(shared: &Shared, user: &str) -> Result<(), Problem> {
+fn is_known(shared: &SharedConfig, user: &str) -> Result<(), Problem> {
     let rights = shared.rights();
     let has_key = rights.keys().iter().any(|key| key.user == user);
     let is_known = has_key || rights.rules().iter().any(|rule| rule.user == user);
@@ -255,7 +260,7 @@ type UserQuotaFields = [Option<Option<NonZeroU32>>; 2];
 
 /// The right in a request, such as `lock deploy/*` with a `zone` and limits, or `admin`.
 fn right_of(
-    shared: &Shared,
+    shared: &SharedConfig,
     text: &str,
     zone: Option<&str>,
     limits: UserQuotaFields,
@@ -294,10 +299,10 @@ async fn give(
     context: Context,
     user: String,
     fields: NewKeyParams,
-    right: impl FnOnce(&Shared, &str) -> Result<Option<Right>, Problem>,
-) -> Answered {
+    right: impl FnOnce(&SharedConfig, &str) -> Result<Option<Right>, Problem>,
+) -> HandlerResult {
     let keyring = context.state().keyring.now();
-    let ttl_ms = fields.key_ttl.map_or(KEY_MS, Span::ms);
+    let ttl_ms = fields.key_ttl.map_or(KEY_MS, ParsedDuration::ms);
     let (stored, api_key, certificate) = if fields.certificate.unwrap_or_default() {
         let (stored, pem) = draw_certificate(&keyring, &user, ttl_ms)?;
         (stored, None, Some(pem))
@@ -305,7 +310,7 @@ async fn give(
         let api_key = draw_key(&keyring.authority)?;
         (KeyHash::of(&api_key), Some(api_key), None)
     };
-    let change = |shared: &Shared| {
+    let change = |shared: &SharedConfig| {
         Ok(Change::ApiKey {
             hash: stored,
             ttl_ms,
@@ -331,7 +336,7 @@ fn draw_certificate(
     let cluster = keyring.cluster.as_ref().ok_or_else(plain)?;
     // The change itself refuses a longer time, and names the limit.
     let life = Duration::from_millis(ttl_ms.min(API_KEY_MS_MAX));
-    let new = Enrolled::new(user, &keyring.authority, life).map_err(|error| {
+    let new = PinnedCertificate::new(user, &keyring.authority, life).map_err(|error| {
         tracing::error!(%error, "a user gets no certificate");
         Problem::failed(&Failure::Busy)
     })?;

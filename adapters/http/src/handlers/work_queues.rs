@@ -7,17 +7,17 @@ use crate::request::cursor::Cursors;
 use crate::request::params::{ClaimParams, requests};
 use crate::response::document::{documents, labelled, ok};
 use crate::response::explain;
-use crate::response::problem::{Answered, Problem, refuse_if};
+use crate::response::problem::{HandlerResult, Problem, refuse_if};
 use std::num::NonZeroU32;
 use tenure_core::base::ids::ItemId;
 use tenure_core::base::limits::ATTEMPTS_DEFAULT;
-use tenure_core::base::values::Span;
-use tenure_core::node::input::{Ask, Query};
+use tenure_core::base::values::ParsedDuration;
+use tenure_core::node::input::{ClientRequest, Query};
 use tenure_core::node::output::Reply;
 use tenure_core::protocol::answer::{Answer, Refusal};
-use tenure_core::protocol::command::Client;
+use tenure_core::protocol::command::RetryIdentity;
 use tenure_core::protocol::key::Key;
-use tenure_core::protocol::lock_set::Parts;
+use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::query::{ItemQuery, ItemState, ItemView, QueueView, RowPage};
 
 /// How many changes of one request wait for the log at the same time. They can share an entry.
@@ -108,18 +108,18 @@ documents! {
 }
 
 /// Adds an item to a channel, or updates its last one.
-pub(crate) async fn push(context: Context, fields: Box<PushParams>) -> Answered {
+pub(crate) async fn push(context: Context, fields: Box<PushParams>) -> HandlerResult {
     let channel = Key::channel(queue_in(&context)?.queue(), fields.channel.as_ref());
     let channel = channel.map_err(|why| Problem::bad_value("channel", why.to_string()))?;
     let has_both = fields.data.is_some() && fields.data_hex.is_some();
     refuse_if(has_both, "data_hex", "give `data` or `data_hex`, not both")?;
     let data = fields.data.map(String::into_bytes).or(fields.data_hex);
     let or_endless = |max: Option<NonZeroU32>| max.map_or(0, NonZeroU32::get);
-    let push = Ask::Push {
+    let push = ClientRequest::Push {
         channel: channel.clone(),
         data: data.unwrap_or_default().into(),
         replace: fields.replace.unwrap_or_default(),
-        delay_ms: fields.delay.map_or(0, Span::ms),
+        delay_ms: fields.delay.map_or(0, ParsedDuration::ms),
         priority: fields.item_priority.unwrap_or_default(),
         attempts: fields.attempts.map_or(ATTEMPTS_DEFAULT, or_endless),
         retries_last: fields.retry.unwrap_or_default(),
@@ -130,9 +130,9 @@ pub(crate) async fn push(context: Context, fields: Box<PushParams>) -> Answered 
 }
 
 /// Takes the next item by a claim for its channel.
-pub(crate) async fn take(context: Context, fields: Box<TakeParams>) -> Answered {
+pub(crate) async fn take(context: Context, fields: Box<TakeParams>) -> HandlerResult {
     let (selector, order) = (fields.row_selector, fields.order.unwrap_or_default());
-    let next = Parts::next_item(queue_in(&context)?.queue(), selector.as_ref(), order);
+    let next = LockSet::next_item(queue_in(&context)?.queue(), selector.as_ref(), order);
     let next = next.map_err(|why| Problem::bad_value("selector", why.to_string()))?;
     let claim = Box::new(ClaimParams {
         tolerates: fields.tolerates,
@@ -152,27 +152,29 @@ pub(crate) async fn take(context: Context, fields: Box<TakeParams>) -> Answered 
 }
 
 /// Removes the item of a grant, and releases its channel.
-pub(crate) async fn done(context: Context, fields: Box<ReportParams>) -> Answered {
+pub(crate) async fn done(context: Context, fields: Box<ReportParams>) -> HandlerResult {
     let proof = context.proof(fields.token, fields.signature, fields.session)?;
     let numbered = (fields.session, fields.seq, fields.done_through);
     let client = context.caller(numbered).await?;
-    let decided = context.decide(client, Ask::Complete { proof }).await?;
+    let decided = context
+        .decide(client, ClientRequest::Complete { proof })
+        .await?;
     respond!(decided, Answer::Completed { item } => ChangedItemBody::of(&context.key(), item))
 }
 
 /// Counts the attempt at the item of a grant as failed, and releases its channel.
-pub(crate) async fn fail(context: Context, fields: Box<FailParams>) -> Answered {
+pub(crate) async fn fail(context: Context, fields: Box<FailParams>) -> HandlerResult {
     let proof = context.proof(fields.token, fields.signature, fields.session)?;
     let numbered = (fields.session, fields.seq, fields.done_through);
     let client = context.caller(numbered).await?;
     let reason = fields.failure_reason.unwrap_or_default();
-    let report = Ask::fail_attempt(proof, fields.exit_status, reason);
+    let report = ClientRequest::fail_attempt(proof, fields.exit_status, reason);
     let decided = context.decide(client, report).await?;
     respond!(decided, Answer::AttemptFailed { item, retry_ms } =>
         FailedAttemptBody::of(&context.key(), item, retry_ms))
 }
 
-pub(crate) async fn list(context: Context, fields: Box<QueuesParams>) -> Answered {
+pub(crate) async fn list(context: Context, fields: Box<QueuesParams>) -> HandlerResult {
     let (is_stale, cursors) = (fields.stale.unwrap_or_default(), context.cursors());
     let page = (fields.cursor.as_deref(), fields.limit);
     let paging = cursors.paging((fields.row_selector, fields.row_sort), page)?;
@@ -185,7 +187,7 @@ pub(crate) async fn list(context: Context, fields: Box<QueuesParams>) -> Answere
     }
 }
 
-pub(crate) async fn items(context: Context, fields: Box<ItemsParams>) -> Answered {
+pub(crate) async fn items(context: Context, fields: Box<ItemsParams>) -> HandlerResult {
     let (is_stale, cursors) = (fields.stale.unwrap_or_default(), context.cursors());
     let page = (fields.cursor.as_deref(), fields.limit);
     let query = ItemQuery {
@@ -203,25 +205,28 @@ pub(crate) async fn items(context: Context, fields: Box<ItemsParams>) -> Answere
 }
 
 /// Lets an item wait for a worker at once, with all of its attempts.
-pub(crate) async fn retry(context: Context, _: Box<()>) -> Answered {
+pub(crate) async fn retry(context: Context, _: Box<()>) -> HandlerResult {
     let (key, item) = (queue_in(&context)?, item_in(&context)?);
     let queue = key.clone();
-    let retry = Ask::RetryItem { queue, item };
+    let retry = ClientRequest::RetryItem { queue, item };
     let decided = context.decide(context.keyed()?, retry).await?;
     respond!(decided, Answer::ItemRetried { item } => ChangedItemBody::of(&key, item))
 }
 
 /// Removes an item that no worker has.
-pub(crate) async fn remove(context: Context, _: Box<()>) -> Answered {
+pub(crate) async fn remove(context: Context, _: Box<()>) -> HandlerResult {
     let (key, item) = (queue_in(&context)?, item_in(&context)?);
     let queue = key.clone();
-    let remove = Ask::DropItem { queue, item };
+    let remove = ClientRequest::DropItem { queue, item };
     let decided = context.decide(context.keyed()?, remove).await?;
     respond!(decided, Answer::ItemDropped { item } => ChangedItemBody::of(&key, item))
 }
 
 /// Retries a page of the failed items that match a selector.
-pub(crate) async fn retry_matching(context: Context, fields: Box<RetryItemsParams>) -> Answered {
+pub(crate) async fn retry_matching(
+    context: Context,
+    fields: Box<RetryItemsParams>,
+) -> HandlerResult {
     let page = (fields.cursor.as_deref(), fields.limit);
     let query = ItemQuery {
         queue: queue_in(&context)?,
@@ -230,7 +235,7 @@ pub(crate) async fn retry_matching(context: Context, fields: Box<RetryItemsParam
             .cursors()
             .paging((fields.row_selector, None), page)?,
     };
-    change_page(&context, query, |queue, item| Ask::RetryItem {
+    change_page(&context, query, |queue, item| ClientRequest::RetryItem {
         queue,
         item,
     })
@@ -238,7 +243,10 @@ pub(crate) async fn retry_matching(context: Context, fields: Box<RetryItemsParam
 }
 
 /// Removes a page of the items that match a state or a selector.
-pub(crate) async fn remove_matching(context: Context, fields: Box<DropItemsParams>) -> Answered {
+pub(crate) async fn remove_matching(
+    context: Context,
+    fields: Box<DropItemsParams>,
+) -> HandlerResult {
     if fields.item_state.is_none() && fields.row_selector.is_none() {
         let detail = "say which items to drop: give a `selector`, a `state`, or both";
         return Err(Problem::missing("selector", detail));
@@ -251,7 +259,12 @@ pub(crate) async fn remove_matching(context: Context, fields: Box<DropItemsParam
             .cursors()
             .paging((fields.row_selector, None), page)?,
     };
-    change_page(&context, query, Ask::drop_item_in(fields.item_state)).await
+    change_page(
+        &context,
+        query,
+        ClientRequest::drop_item_in(fields.item_state),
+    )
+    .await
 }
 
 /// Reads a page of items, and requests a change for each. Skips those that a worker has, or that are
@@ -259,8 +272,8 @@ pub(crate) async fn remove_matching(context: Context, fields: Box<DropItemsParam
 async fn change_page(
     context: &Context,
     query: ItemQuery,
-    change: fn(Key, ItemId) -> Ask,
-) -> Answered {
+    change: fn(Key, ItemId) -> ClientRequest,
+) -> HandlerResult {
     let queue = query.queue.clone();
     // A dry run checks the permission, also if no item matches.
     let dry_run = explain::instead_of(change(queue.clone(), ItemId::new(0)));
@@ -274,7 +287,7 @@ async fn change_page(
     drop(page);
     let mut changed = Vec::new();
     for batch in listed.chunks(CHANGES_AT_ONCE) {
-        let send = |item: &ItemId| context.call(Client::None, change(queue.clone(), *item));
+        let send = |item: &ItemId| context.call(RetryIdentity::None, change(queue.clone(), *item));
         for mut call in batch.iter().map(send).collect::<Result<Vec<_>, _>>()? {
             let (answer, _, at) = decided(&mut call).await?;
             slot = slot.max(at);

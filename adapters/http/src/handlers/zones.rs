@@ -3,8 +3,8 @@
 use crate::context::Context;
 use crate::handlers::config::change::is_alone;
 use crate::request::params::requests;
-use crate::response::problem::Answered;
-use tenure_core::config::{Change, Quota, Shared};
+use crate::response::problem::HandlerResult;
+use tenure_core::config::{Change, Quota, SharedConfig};
 
 requests! {
     ZoneParams { locks, tickets, sessions, state, rate, by }
@@ -12,7 +12,7 @@ requests! {
 
 /// Creates a zone or changes its quota. With `state` or `rate` alone it restricts what the zone may
 /// begin.
-pub(crate) async fn put(context: Context, fields: Box<ZoneParams>) -> Answered {
+pub(crate) async fn put(context: Context, fields: Box<ZoneParams>) -> HandlerResult {
     let name = context.name()?;
     let (state, rate) = (fields.state, fields.rate);
     let [locks, tickets, sessions] = [fields.locks, fields.tickets, fields.sessions];
@@ -23,7 +23,7 @@ pub(crate) async fn put(context: Context, fields: Box<ZoneParams>) -> Answered {
     if rate.is_some() {
         is_alone("rate", &[has_quota])?;
     }
-    let change = |shared: &Shared| {
+    let change = |shared: &SharedConfig| {
         if let Some(access) = state {
             return Ok(Change::Access { name, access });
         }

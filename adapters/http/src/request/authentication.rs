@@ -1,7 +1,7 @@
 //! TLS for the HTTP API: which clients are authenticated, and the public data about certificates.
 
 use crate::request::credentials::api_key;
-use crate::request::head::Head;
+use crate::request::head::RequestHead;
 use crate::response::problem::Problem;
 use crate::transport::request_source::Source;
 use std::net::IpAddr;
@@ -9,11 +9,11 @@ use std::sync::Arc;
 use tenure_core::config::Principal;
 use tenure_core::wire::codes;
 use tenure_host::log_refused_credential;
-use tenure_rt::tls::{PeerIdentity, User};
+use tenure_rt::tls::{AuthenticatedUser, PeerIdentity};
 
 /// Data of a cluster with TLS.
 #[derive(Clone)]
-pub struct Secure {
+pub struct ClusterTlsInfo {
     /// The certificate of the authority by which clients recognize the cluster, as PEM. Any client
     /// may have it.
     pub certificate: Arc<str>,
@@ -28,9 +28,9 @@ pub struct Secure {
 
 /// The certificate with which a client authenticates, if it does.
 #[derive(Clone, Default)]
-pub(crate) struct Certificate(Option<(PeerIdentity, User, Option<IpAddr>)>);
+pub(crate) struct ClientCertificate(Option<(PeerIdentity, AuthenticatedUser, Option<IpAddr>)>);
 
-impl Certificate {
+impl ClientCertificate {
     /// The certificate of a request whose client proved to be `principal`.
     pub(crate) fn of(principal: Principal, source: &Source) -> Self {
         let by = source.identity().filter(|_| match principal {
@@ -53,9 +53,9 @@ impl Certificate {
 }
 
 /// The error for a client that is not authenticated.
-fn refused(user: User, from: Option<IpAddr>) -> Problem {
+fn refused(user: AuthenticatedUser, from: Option<IpAddr>) -> Problem {
     match user {
-        User::Refused(why) => refused_credential(&why, from),
+        AuthenticatedUser::Refused(why) => refused_credential(&why, from),
         _ => Problem::unauthenticated(),
     }
 }
@@ -87,7 +87,7 @@ fn is_open(path: &str) -> bool {
 
 /// Refuses a client that is not authenticated at a port that requires it, or whose credential cannot
 /// be read.
-pub(crate) fn check_caller(head: &Head) -> Result<(), Problem> {
+pub(crate) fn check_caller(head: &RequestHead) -> Result<(), Problem> {
     if head.principal != Principal::Anonymous || is_open(head.parts.uri.path()) {
         return Ok(());
     }

@@ -24,36 +24,38 @@ pub(crate) fn principal(headers: &HeaderMap, source: &Source) -> Principal {
     match api_key(headers) {
         Ok(Some(key)) => Principal::Key(key),
         Ok(None) => source.user().principal(),
-        Err(Unreadable) => Principal::Anonymous,
+        Err(UnreadableCredential) => Principal::Anonymous,
     }
 }
 
 /// A header `Authorization` that has neither an API key nor a credential for a proxy.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) struct Unreadable;
+pub(crate) struct UnreadableCredential;
 
 /// The API key of a request, if it has one.
-pub(crate) fn api_key(headers: &HeaderMap) -> Result<Option<KeyHash>, Unreadable> {
+pub(crate) fn api_key(headers: &HeaderMap) -> Result<Option<KeyHash>, UnreadableCredential> {
     let mut found = None;
     for value in headers.get_all(AUTHORIZATION) {
         if let Some(key) = key_in(value)?
             && found.replace(key).is_some_and(|other| other != key)
         {
-            return Err(Unreadable);
+            return Err(UnreadableCredential);
         }
     }
     Ok(found)
 }
 
 /// The API key in `Bearer KEY`, or in `Basic` as the password with any user name.
-fn key_in(value: &HeaderValue) -> Result<Option<KeyHash>, Unreadable> {
-    let text = value.to_str().map_err(|_| Unreadable)?.trim();
-    let (scheme, credential) = text.split_once([' ', '\t']).ok_or(Unreadable)?;
+fn key_in(value: &HeaderValue) -> Result<Option<KeyHash>, UnreadableCredential> {
+    let text = value.to_str().map_err(|_| UnreadableCredential)?.trim();
+    let (scheme, credential) = text.split_once([' ', '\t']).ok_or(UnreadableCredential)?;
     let credential = credential.trim();
     if scheme.eq_ignore_ascii_case("basic") {
-        let pair = STANDARD.decode(credential).map_err(|_| Unreadable)?;
+        let pair = STANDARD
+            .decode(credential)
+            .map_err(|_| UnreadableCredential)?;
         let pair = String::from_utf8_lossy(&pair);
-        let (_, password) = pair.split_once(':').ok_or(Unreadable)?;
+        let (_, password) = pair.split_once(':').ok_or(UnreadableCredential)?;
         return key_or_foreign(password, &pair);
     }
     let is_bearer = scheme.eq_ignore_ascii_case("bearer");
@@ -62,7 +64,7 @@ fn key_in(value: &HeaderValue) -> Result<Option<KeyHash>, Unreadable> {
 
 /// The hash of `secret` if that is an API key. Otherwise the `whole` credential is a proxy's, unless
 /// it has a key in a wrong place.
-fn key_or_foreign(secret: &str, whole: &str) -> Result<Option<KeyHash>, Unreadable> {
+fn key_or_foreign(secret: &str, whole: &str) -> Result<Option<KeyHash>, UnreadableCredential> {
     if secret.starts_with(KEY_PREFIX) {
         return Ok(Some(KeyHash::of(secret)));
     }
@@ -70,7 +72,7 @@ fn key_or_foreign(secret: &str, whole: &str) -> Result<Option<KeyHash>, Unreadab
     let mut words =
         whole.split(|letter: char| !letter.is_ascii_alphanumeric() && !"-_.".contains(letter));
     match words.any(|word| word.starts_with(KEY_PREFIX)) {
-        true => Err(Unreadable),
+        true => Err(UnreadableCredential),
         false => Ok(None),
     }
 }

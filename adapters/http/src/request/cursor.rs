@@ -89,12 +89,12 @@ impl Cursors {
 
 /// The last lock of a page. If the list is ordered by queue length, this includes the length at
 /// that time. The text is `HEX`, or `WAITING.HEX`.
-pub(crate) struct LastLock {
+pub(crate) struct LockCursor {
     key: Key,
     waiting: Option<u64>,
 }
 
-impl LastLock {
+impl LockCursor {
     pub(crate) fn of(view: &LockView, order: &Order) -> Self {
         Self {
             key: view.key.clone(),
@@ -119,7 +119,7 @@ impl LastLock {
     }
 }
 
-impl Display for LastLock {
+impl Display for LockCursor {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         if let Some(waiting) = self.waiting {
             write!(f, "{waiting}.")?;

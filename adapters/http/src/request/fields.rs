@@ -82,12 +82,14 @@ impl<'a> RawField<'a> {
 
 /// A JSON string. It is copied only if it has escapes.
 #[derive(Deserialize)]
-struct Text<'a>(#[serde(borrow)] Cow<'a, str>);
+struct JsonString<'a>(#[serde(borrow)] Cow<'a, str>);
 
 /// The text of a JSON string, number or boolean.
 fn scalar(raw: &RawValue) -> Option<Cow<'_, str>> {
     match raw.get().as_bytes().first()? {
-        b'"' => serde_json::from_str(raw.get()).ok().map(|Text(text)| text),
+        b'"' => serde_json::from_str(raw.get())
+            .ok()
+            .map(|JsonString(text)| text),
         b'{' | b'[' | b'n' => None,
         _ => Some(Cow::Borrowed(raw.get())),
     }
@@ -100,9 +102,9 @@ pub(crate) fn string(raw: &RawValue) -> Option<String> {
 
 /// The members of a JSON object in their order, with duplicates. A map would keep only the last one
 /// of a name.
-pub(crate) struct Members<'a>(pub(crate) Vec<(Cow<'a, str>, &'a RawValue)>);
+pub(crate) struct JsonMembers<'a>(pub(crate) Vec<(Cow<'a, str>, &'a RawValue)>);
 
-impl<'a> Members<'a> {
+impl<'a> JsonMembers<'a> {
     /// The members of `json`. What is no object has none.
     pub(crate) fn of(json: &'a RawValue) -> Self {
         serde_json::from_str(json.get()).unwrap_or(Self(Vec::new()))
@@ -117,11 +119,11 @@ impl<'a> Members<'a> {
     }
 }
 
-impl<'de> Deserialize<'de> for Members<'de> {
+impl<'de> Deserialize<'de> for JsonMembers<'de> {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         struct Members_;
         impl<'de> Visitor<'de> for Members_ {
-            type Value = Members<'de>;
+            type Value = JsonMembers<'de>;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 f.write_str("an object")
@@ -129,10 +131,10 @@ impl<'de> Deserialize<'de> for Members<'de> {
 
             fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
                 let mut members = Vec::new();
-                while let Some((Text(name), value)) = map.next_entry()? {
+                while let Some((JsonString(name), value)) = map.next_entry()? {
                     members.push((name, value));
                 }
-                Ok(Members(members))
+                Ok(JsonMembers(members))
             }
         }
         from.deserialize_map(Members_)
@@ -164,7 +166,7 @@ pub(crate) async fn read_within(
 }
 
 /// Takes the name and the value of a field.
-type Setter<'s> = &'s mut dyn FnMut(&str, RawField<'_>) -> Result<(), Problem>;
+type FieldSetter<'s> = &'s mut dyn FnMut(&str, RawField<'_>) -> Result<(), Problem>;
 
 /// Calls `set` with each field of the query and of the body.
 pub(crate) fn each(
@@ -205,7 +207,7 @@ fn media_type(head: &Parts) -> &str {
     kind.split(';').next().unwrap_or_default().trim()
 }
 
-fn each_member(body: &[u8], set: Setter<'_>) -> Result<(), Problem> {
+fn each_member(body: &[u8], set: FieldSetter<'_>) -> Result<(), Problem> {
     let mended;
     let members = match serde_json::from_slice(body) {
         Ok(members) => Ok(members),
@@ -214,7 +216,7 @@ fn each_member(body: &[u8], set: Setter<'_>) -> Result<(), Problem> {
             serde_json::from_slice(&mended)
         }
     };
-    let Members(members) = members
+    let JsonMembers(members) = members
         .map_err(|error| Problem::bad_value("body", format!("not a JSON object: {error}")))?;
     for (name, value) in members {
         set(&name, RawField::Json(value))?;
@@ -240,7 +242,7 @@ fn without_trailing_commas(json: &[u8]) -> Vec<u8> {
     mended
 }
 
-fn each_pair(text: &[u8], place: &'static str, set: Setter<'_>) -> Result<(), Problem> {
+fn each_pair(text: &[u8], place: &'static str, set: FieldSetter<'_>) -> Result<(), Problem> {
     for pair in text.trim_ascii_end().split(|byte| *byte == b'&') {
         if pair.is_empty() {
             continue;

@@ -14,7 +14,7 @@ const HEAD_BYTES_MAX: usize = 16 << 10;
 const ADDRESS_BYTES_MAX: usize = 16 << 10;
 
 /// A request without its body.
-pub(crate) struct Head {
+pub(crate) struct RequestHead {
     pub(crate) parts: Parts,
     pub(crate) source: Source,
     /// The ID of the request in the logs.
@@ -22,18 +22,18 @@ pub(crate) struct Head {
     /// What the client proved about its identity.
     pub(crate) principal: Principal,
     /// The zone that the address named, before that was removed from it.
-    pub(crate) zone: Option<InZone>,
+    pub(crate) zone: Option<RequestZone>,
 }
 
 /// The zone that the address of a request names.
-pub(crate) enum InZone {
+pub(crate) enum RequestZone {
     /// An existing zone.
     Known(ZoneId),
     /// A zone that does not exist. The node decides what the client may learn about that.
     Unknown(String),
 }
 
-impl Head {
+impl RequestHead {
     pub(crate) fn new(parts: Parts, source: Source, trace: TraceId) -> Self {
         Self {
             principal: principal(&parts.headers, &source),

@@ -1,6 +1,6 @@
 //! Keys in addresses, in JSON and in cursors.
 
-use crate::request::fields::{Members, unescape};
+use crate::request::fields::{JsonMembers, unescape};
 use crate::response::problem::Problem;
 use bytes::Bytes;
 use serde_json::value::RawValue;
@@ -74,7 +74,7 @@ fn each_pair<T>(
     json: &RawValue,
     read: impl Fn(&RawValue) -> Result<T, String>,
 ) -> Result<Vec<(String, T)>, Problem> {
-    let Ok(Members(pairs)) = serde_json::from_str(json.get()) else {
+    let Ok(JsonMembers(pairs)) = serde_json::from_str(json.get()) else {
         let shape = r#"expected pairs, such as {"env": "prod"}"#;
         return Err(Problem::bad_value(field, shape));
     };

@@ -17,9 +17,9 @@ mod lock_set;
 mod parsers;
 pub(crate) mod table;
 
-pub(crate) use duration::Lives;
+pub(crate) use duration::TtlParam;
 pub(crate) use field_spec::FieldSpec;
-pub(crate) use parsers::{Pick, ROLES, Sharing, mode_of, selection};
+pub(crate) use parsers::{AnyOfStrategy, ROLES, SharingParams, mode_of, selection};
 pub(crate) use table::described;
 
 /// Fields for which clients should use a header instead, so that no proxy logs them.
@@ -40,9 +40,9 @@ pub(crate) trait Params: Sized {
 }
 
 /// What became of a field. None if the request does not have it.
-pub(crate) type Set = Option<Result<(), Problem>>;
+pub(crate) type SetFieldResult = Option<Result<(), Problem>>;
 /// What messages call a field, if not by its name.
-pub(crate) type Label = Option<&'static str>;
+pub(crate) type FieldLabel = Option<&'static str>;
 
 /// A list of fields, each of which a request may have once.
 pub(crate) trait RequestFields: Default {
@@ -50,7 +50,7 @@ pub(crate) trait RequestFields: Default {
     const DESCRIBED: &'static [FieldSpec];
 
     /// Sets the field with this name.
-    fn set(&mut self, name: &str, label: Label, value: RawField<'_>) -> Set;
+    fn set(&mut self, name: &str, label: FieldLabel, value: RawField<'_>) -> SetFieldResult;
 }
 
 impl<F: RequestFields> Params for F {
@@ -105,9 +105,9 @@ macro_rules! requests {
             fn set(
                 &mut self,
                 name: &str,
-                label: $crate::request::params::Label,
+                label: $crate::request::params::FieldLabel,
                 value: $crate::request::fields::RawField<'_>,
-            ) -> $crate::request::params::Set {
+            ) -> $crate::request::params::SetFieldResult {
                 $(if name == $crate::request::params::table::$field.name() {
                     return Some($crate::request::params::table::$field.put(&mut self.$field, label, value));
                 })*
@@ -139,29 +139,29 @@ impl RequestFields for () {
     const LIST: &'static [&'static str] = &[];
     const DESCRIBED: &'static [FieldSpec] = &[];
 
-    fn set(&mut self, _: &str, _: Label, _: RawField<'_>) -> Set {
+    fn set(&mut self, _: &str, _: FieldLabel, _: RawField<'_>) -> SetFieldResult {
         None
     }
 }
 
 /// A claim on the lock in the address: all fields but those that name locks.
 #[derive(Default)]
-pub(crate) struct ClaimOnOne(pub(crate) Box<ClaimParams>);
+pub(crate) struct SingleLockClaim(pub(crate) Box<ClaimParams>);
 
-impl RequestFields for ClaimOnOne {
+impl RequestFields for SingleLockClaim {
     const LIST: &'static [&'static str] = ClaimParams::LIST.split_at(6).1;
     const DESCRIBED: &'static [FieldSpec] = ClaimParams::DESCRIBED;
 
-    fn set(&mut self, name: &str, label: Label, value: RawField<'_>) -> Set {
+    fn set(&mut self, name: &str, label: FieldLabel, value: RawField<'_>) -> SetFieldResult {
         let is_known = Self::LIST.contains(&name);
         is_known.then(|| self.0.set(name, label, value)).flatten()
     }
 }
 
 /// The fields of health checks, which are ignored.
-pub(crate) struct Ignored;
+pub(crate) struct IgnoredParams;
 
-impl Params for Ignored {
+impl Params for IgnoredParams {
     const NAMES: &'static [&'static str] = &[];
     const SPECS: &'static [FieldSpec] = &[];
 

@@ -1,11 +1,11 @@
 //! The addresses of requests: their escapes, and the zones in them.
 
 use crate::request::fields::unescape;
-use crate::request::head::{Head, InZone};
+use crate::request::head::{RequestHead, RequestZone};
 use crate::response::problem::Problem;
 use std::borrow::Cow;
 use tenure_core::config::Principal;
-use tenure_host::Published;
+use tenure_host::PublishedConfig;
 
 /// A part of an address, without its escapes.
 pub(crate) fn decoded(part: &str) -> Result<String, Problem> {
@@ -31,7 +31,7 @@ fn split(path: &str) -> Option<(&str, String)> {
 }
 
 /// Turns a request for `/v1/zones/{zone}/locks/…` into one for `/v1/locks/…`, in another zone.
-pub(crate) fn enter_zone(config: &Published, head: &mut Head) -> Result<(), Problem> {
+pub(crate) fn enter_zone(config: &PublishedConfig, head: &mut RequestHead) -> Result<(), Problem> {
     let Some((name, mut address)) = split(head.parts.uri.path()) else {
         return Ok(());
     };
@@ -42,11 +42,11 @@ pub(crate) fn enter_zone(config: &Published, head: &mut Head) -> Result<(), Prob
     let name = decoded(name)?;
     let zone = config.now().shared().zone_named(&name);
     let zone = match zone {
-        Some(zone) => InZone::Known(zone),
+        Some(zone) => RequestZone::Known(zone),
         None if head.principal == Principal::Local => {
             return Err(Problem::unknown_zone(&name));
         }
-        None => InZone::Unknown(name),
+        None => RequestZone::Unknown(name),
     };
     if let Some(query) = head.parts.uri.query() {
         address = format!("{address}?{query}");

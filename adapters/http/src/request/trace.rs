@@ -2,7 +2,7 @@
 //! answer, and in the logs of all servers that handle the request.
 
 use crate::metrics::HttpMetrics;
-use crate::response::problem::{Answered, Problem};
+use crate::response::problem::{HandlerResult, Problem};
 use crate::transport::body::{Request, Response};
 use http::header::HeaderName;
 use http::{HeaderMap, HeaderValue, Method, StatusCode, Uri};
@@ -19,9 +19,9 @@ const IDS_AT_ONCE: usize = 256;
 
 /// Random IDs from the operating system, each of which is used once.
 #[derive(Default)]
-pub(crate) struct TraceIds(Mutex<Vec<[u8; 16]>>);
+pub(crate) struct TraceIdGenerator(Mutex<Vec<[u8; 16]>>);
 
-impl TraceIds {
+impl TraceIdGenerator {
     /// A new ID. If none can be drawn, the request is served without one.
     fn draw(&self) -> TraceId {
         let mut unused = lock(&self.0);
@@ -55,7 +55,7 @@ pub(crate) struct TracedRequest<'a> {
 
 impl<'a> TracedRequest<'a> {
     /// Gives a request its ID.
-    pub(crate) fn new(request: &Request, ids: &TraceIds, metrics: &'a HttpMetrics) -> Self {
+    pub(crate) fn new(request: &Request, ids: &TraceIdGenerator, metrics: &'a HttpMetrics) -> Self {
         Self {
             metrics,
             trace: given(request.headers()).unwrap_or_else(|| ids.draw()),
@@ -71,7 +71,7 @@ impl<'a> TracedRequest<'a> {
     }
 
     /// Counts and logs the result of the request, and returns the response with its ID.
-    pub(crate) fn end(mut self, answered: Answered) -> Response {
+    pub(crate) fn end(mut self, answered: HandlerResult) -> Response {
         let mut response = match answered {
             Ok(response) => response,
             Err(Problem::Said(failure)) if failure.is_failure() => {
@@ -117,14 +117,18 @@ impl Drop for TracedRequest<'_> {
 
 #[cfg(test)]
 mod tests {
-    use super::{IDS_AT_ONCE, TraceIds};
+    use super::{IDS_AT_ONCE, TraceIdGenerator};
     use std::collections::BTreeSet;
 
     #[test]
     fn no_id_is_drawn_twice() {
-        let servers = [TraceIds::default(), TraceIds::default()];
+        let servers = [TraceIdGenerator::default(), TraceIdGenerator::default()];
         let count = 6 * IDS_AT_ONCE;
-        let drawn = servers.iter().cycle().take(count).map(TraceIds::draw);
+        let drawn = servers
+            .iter()
+            .cycle()
+            .take(count)
+            .map(TraceIdGenerator::draw);
         let drawn: BTreeSet<_> = drawn.filter_map(|id| id.named()).collect();
         assert_eq!(drawn.len(), count);
     }

@@ -1,7 +1,7 @@
 //! The JSON of Willow, whose rules and rule checks are Tenure's limits and claims for limits. Requests
 //! may use its spelling; answers never do. `Value::from_json` reads its typed values.
 
-use crate::request::fields::{Members, RawField};
+use crate::request::fields::{JsonMembers, RawField};
 use serde_json::value::RawValue;
 
 /// The only member of a rule check. As a field of a claim it stands for `limits`, not for
@@ -10,8 +10,8 @@ pub(crate) const CHECKED_PAIRS: &str = "KeyValues";
 
 /// The pairs of a rule check that is the value of `limits`. None if `json` has another form.
 pub(crate) fn checked_pairs(json: &RawValue) -> Option<&RawValue> {
-    let pairs = Members::of(json).only(CHECKED_PAIRS)?;
-    let Members(members) = Members::of(pairs);
+    let pairs = JsonMembers::of(json).only(CHECKED_PAIRS)?;
+    let JsonMembers(members) = JsonMembers::of(pairs);
     // A pair may have this name too. Its members are no objects.
     let is_pair = |(_, value): &(_, &RawValue)| value.get().starts_with('{');
     members.iter().any(is_pair).then_some(pairs)
@@ -27,6 +27,6 @@ pub(crate) fn max(limit: RawField<'_>) -> RawField<'_> {
 
 /// Whether the selection of a rule is `{}`, which selects every claim.
 pub(crate) fn selects_all(selection: &RawField<'_>) -> bool {
-    let is_empty = |Members(members)| members.is_empty();
+    let is_empty = |JsonMembers(members)| members.is_empty();
     matches!(selection, RawField::Json(raw) if serde_json::from_str(raw.get()).is_ok_and(is_empty))
 }

@@ -12,7 +12,7 @@ use http::uri::PathAndQuery;
 use http::{Method, Uri};
 use tenure_core::base::ids::Slot;
 use tenure_core::base::values;
-use tenure_core::node::input::Ask;
+use tenure_core::node::input::ClientRequest;
 use tenure_core::protocol::answer::{Blocker, Refusal};
 use tenure_core::query::{DryRun, LimitView};
 use tenure_core::wire::codes;
@@ -45,16 +45,16 @@ pub(crate) fn take_flag(head: &mut Parts) -> bool {
 }
 
 /// What to ask the node instead. Queries and dry runs are not changed.
-pub(crate) fn instead_of(ask: Ask) -> Ask {
+pub(crate) fn instead_of(ask: ClientRequest) -> ClientRequest {
     match ask {
-        Ask::Read(_)
-        | Ask::Stale(_)
-        | Ask::Watch(_)
-        | Ask::Servers
-        | Ask::Me
-        | Ask::Resume { .. }
-        | Ask::Explain { .. } => ask,
-        ask => Ask::Explain {
+        ClientRequest::Read(_)
+        | ClientRequest::Stale(_)
+        | ClientRequest::Watch(_)
+        | ClientRequest::Servers
+        | ClientRequest::Me
+        | ClientRequest::Resume { .. }
+        | ClientRequest::Explain { .. } => ask,
+        ask => ClientRequest::Explain {
             ask: Box::new(ask),
             is_stale: false,
         },

@@ -27,7 +27,7 @@ pub(crate) const SMALL_BYTES_MAX: usize = 16 << 10;
 const ROOM_PATIENCE: Duration = Duration::from_secs(5);
 
 /// The room for unread answers. A permit is a byte.
-pub(crate) struct AnswerLimit {
+pub(crate) struct ResponseMemoryLimit {
     server: Arc<Semaphore>,
     zones: Mutex<BTreeMap<ZoneId, Weak<Semaphore>>>,
 }
@@ -36,7 +36,7 @@ pub(crate) struct AnswerLimit {
 pub(crate) type Reservation = Arc<[OwnedSemaphorePermit; 2]>;
 
 /// An answer, or a part of one, that stays in memory until it is sent.
-pub(crate) trait Buffered {
+pub(crate) trait BufferedResponse {
     /// Its bytes in memory.
     fn size(&self) -> usize;
 
@@ -44,7 +44,7 @@ pub(crate) trait Buffered {
     fn holding(self, room: Reservation) -> Self;
 }
 
-impl Buffered for Response {
+impl BufferedResponse for Response {
     fn size(&self) -> usize {
         usize::try_from(self.body().size_hint().lower()).unwrap_or(usize::MAX)
     }
@@ -65,7 +65,7 @@ pub(crate) fn no_room() -> Problem {
     Problem::new(codes::BUSY, detail)
 }
 
-impl AnswerLimit {
+impl ResponseMemoryLimit {
     pub(crate) fn new() -> Self {
         Self {
             server: Arc::new(Semaphore::new(SERVER_BYTES_MAX)),
@@ -75,7 +75,7 @@ impl AnswerLimit {
 
     /// Builds an answer that has room. `build` must change nothing, and is told whether an earlier
     /// answer was dropped.
-    pub(crate) async fn admit<T: Buffered, F: Future<Output = Result<T, Problem>>>(
+    pub(crate) async fn admit<T: BufferedResponse, F: Future<Output = Result<T, Problem>>>(
         &self,
         zone: ZoneId,
         build: impl Fn(bool) -> F,

@@ -14,19 +14,19 @@ use tenure_core::wire::codes::{self, Code};
 const RETRY_AFTER_S: u16 = 1;
 
 /// What a request is answered.
-pub(crate) type Answered = Result<Response, Problem>;
+pub(crate) type HandlerResult = Result<Response, Problem>;
 
 /// Why a request does not get its normal answer.
 #[derive(Debug)]
 pub(crate) enum Problem {
     /// It was refused, or failed.
-    Said(Box<Document>),
+    Said(Box<ProblemDetails>),
     /// It was only to be explained, and this is the dry run.
     Explained(Box<Response>),
 }
 
 #[derive(Debug)]
-pub(crate) struct Document {
+pub(crate) struct ProblemDetails {
     pub(crate) code: Code,
     status: StatusCode,
     detail: Cow<'static, str>,
@@ -45,7 +45,7 @@ pub(crate) struct Document {
 
 documents! {
     /// The description of an error (RFC 9457).
-    struct ProblemBody<'a> of(error: &'a Document, request: Option<TraceId>) {
+    struct ProblemBody<'a> of(error: &'a ProblemDetails, request: Option<TraceId>) {
         r#type: String = format!("urn:tenure:problem:{}", error.code.name),
         title: String = error.code.name.replace('-', " "),
         status: u16 = error.status.as_u16(),
@@ -163,7 +163,7 @@ fn on_one_line(text: Cow<'static, str>) -> Cow<'static, str> {
     text.chars().map(visible).collect::<String>().into()
 }
 
-impl Document {
+impl ProblemDetails {
     fn new(code: Code, detail: impl Into<Cow<'static, str>>) -> Box<Self> {
         Box::new(Self {
             code,
@@ -212,13 +212,13 @@ impl Document {
 
 impl Problem {
     pub(crate) fn new(code: Code, detail: impl Into<Cow<'static, str>>) -> Self {
-        Self::Said(Document::new(code, detail))
+        Self::Said(ProblemDetails::new(code, detail))
     }
 
     /// The log refused the request at `slot`. `position` is the last known one in the queue.
     pub(crate) fn refused(refusal: Refusal, position: Option<u64>, slot: Slot) -> Self {
         let code = codes::of_refusal(&refusal);
-        let mut document = Document::new(code, refusal.to_string());
+        let mut document = ProblemDetails::new(code, refusal.to_string());
         document.slot = Some(slot);
         match &refusal {
             Refusal::HasCapacity { capacity } => document.capacity = Some(*capacity),
@@ -236,7 +236,7 @@ impl Problem {
 
     /// The log gave no answer.
     pub(crate) fn failed(failure: &Failure) -> Self {
-        let mut document = Document::new(codes::of_failure(failure), failure.to_string());
+        let mut document = ProblemDetails::new(codes::of_failure(failure), failure.to_string());
         if let Failure::Late { slot } = failure {
             document.slot = Some(*slot);
         }
@@ -305,14 +305,14 @@ impl Problem {
         field: impl Into<Cow<'static, str>>,
         detail: impl Into<Cow<'static, str>>,
     ) -> Self {
-        let mut document = Document::new(code, detail);
+        let mut document = ProblemDetails::new(code, detail);
         document.field = Some(field.into());
         Self::Said(document)
     }
 
     /// A part of the request is too long.
     pub(crate) fn too_long(status: StatusCode, part: &'static str, detail: String) -> Self {
-        let mut document = Document::new(codes::TOO_LONG, detail);
+        let mut document = ProblemDetails::new(codes::TOO_LONG, detail);
         document.field = Some(part.into());
         document.status = status;
         Self::Said(document)
@@ -336,7 +336,7 @@ impl Problem {
     /// The address does not support this method, but those in `allow`.
     pub(crate) fn method_not_allowed(allow: &str) -> Self {
         let detail = format!("this address supports {allow}");
-        let mut document = Document::new(codes::METHOD_NOT_ALLOWED, detail);
+        let mut document = ProblemDetails::new(codes::METHOD_NOT_ALLOWED, detail);
         document.allow = HeaderValue::from_str(allow).ok();
         Self::Said(document)
     }

@@ -17,7 +17,7 @@ use std::borrow::Cow;
 use std::time::Duration;
 use tenure_core::base::ids::ZoneId;
 use tenure_core::base::token::{PrivateKey, PublicKey};
-use tenure_core::config::Shared;
+use tenure_core::config::SharedConfig;
 use tenure_core::query::{HolderView, Verdict};
 use tenure_rt::clock;
 
@@ -53,7 +53,7 @@ documents! {
     }
 
     struct Claims<'a> of(
-        shared: &'a Shared,
+        shared: &'a SharedConfig,
         zone: ZoneId,
         verdict: &Verdict,
         held: &'a HolderView,
@@ -104,7 +104,7 @@ impl ReceiptSigner {
     /// bound to a key.
     pub(crate) fn receipt(
         &self,
-        (shared, zone): (&Shared, ZoneId),
+        (shared, zone): (&SharedConfig, ZoneId),
         (verdict, held): (&Verdict, &HolderView),
         bound: Option<&PublicKey>,
     ) -> String {

@@ -5,7 +5,7 @@
 
 use crate::api::router::Router;
 use crate::transport::body::Body;
-use crate::transport::disconnect::{Count, Socket};
+use crate::transport::disconnect::{RequestCounter, SharedSocket};
 use crate::transport::idle_timeout::OpenRequests;
 use crate::transport::page_limit::PageLimit;
 use crate::transport::request_source::Source;
@@ -21,7 +21,7 @@ use std::time::Duration;
 use tenure_rt::hyper_executor::Executor;
 use tenure_rt::net::Stream;
 use tenure_rt::select;
-use tenure_rt::tls::User;
+use tenure_rt::tls::AuthenticatedUser;
 
 /// How long a connection may have no open request. A request is open once its head has arrived.
 pub(crate) const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -40,7 +40,7 @@ pub(crate) fn protocols() -> auto::Builder<Executor> {
     let mut bound = auto::Builder::new(Executor);
     // A client that closes its end while it waits is gone. Hyper then drops the future of the
     // answer, unless half-closed connections are allowed. If more bytes follow the request, hyper
-    // does not see the end, but `Socket` does.
+    // does not see the end, but `SharedSocket` does.
     bound
         .http1()
         .max_buf_size(BUFFER_BYTES_MAX as usize)
@@ -66,9 +66,9 @@ pub(crate) async fn connection(
     mut timeout: Duration,
 ) -> bool {
     let open = OpenRequests::default();
-    let (waits, mut waiting) = Count::new();
+    let (waits, mut waiting) = RequestCounter::new();
     let caller = stream.caller().clone();
-    if caller.user() == User::Root {
+    if caller.user() == AuthenticatedUser::Root {
         let from = from.ip();
         tracing::info!(target: "audit", user = "root", %from, "an operator with the token key connected");
     }
@@ -101,7 +101,7 @@ pub(crate) async fn connection(
         }
     });
     let bound = protocols();
-    let socket = Socket::new(stream);
+    let socket = SharedSocket::new(stream);
     let mut served = pin!(bound.serve_connection(socket.clone(), service));
     // An HTTP/2 client is first asked to close the connection, so that a request which is on its
     // way is still served.

@@ -1,6 +1,6 @@
 //! Pages of events that listeners share: those with the same query and position get the same page.
 
-use crate::response::memory_limit::Buffered;
+use crate::response::memory_limit::BufferedResponse;
 use crate::response::memory_limit::Reservation;
 use crate::transport::send_guard::guarded_bytes;
 use bytes::Bytes;
@@ -24,7 +24,7 @@ const FRESH: Duration = Duration::from_secs(1);
 pub(crate) type ViewerKey = (Identity, ZoneId);
 
 #[derive(Default)]
-pub(crate) struct Pages(Mutex<VecDeque<SharedPage>>);
+pub(crate) struct EventPageCache(Mutex<VecDeque<SharedPage>>);
 
 struct SharedPage {
     of: ViewerKey,
@@ -40,7 +40,7 @@ pub(crate) struct EventText {
     pub(crate) told: HostTime,
 }
 
-impl Pages {
+impl EventPageCache {
     /// The page after `from`. If several listeners want it, one request serves them all. Returns
     /// none if that failed; then each of the others sends its own.
     pub(crate) async fn next(
@@ -84,7 +84,7 @@ impl SharedPage {
     }
 }
 
-impl Buffered for EventText {
+impl BufferedResponse for EventText {
     fn size(&self) -> usize {
         self.text.len()
     }
@@ -133,14 +133,18 @@ mod tests {
     }
 
     /// Whether a listener that comes now gets the same page.
-    fn is_shared(pages: &Pages, from: &EventQuery, page: &Arc<OnceCell<EventText>>) -> bool {
+    fn is_shared(
+        pages: &EventPageCache,
+        from: &EventQuery,
+        page: &Arc<OnceCell<EventText>>,
+    ) -> bool {
         Arc::ptr_eq(&pages.shared(&LOCAL, from), page)
     }
 
     #[test]
     fn a_listener_that_comes_a_second_later_gets_its_own_page() {
         for (ago, is_old) in [(Duration::ZERO, false), (FRESH, true)] {
-            let pages = Pages::default();
+            let pages = EventPageCache::default();
             let page = pages.shared(&LOCAL, &from(7));
             assert!(page.set(told(ago)).is_ok());
             assert_eq!(is_shared(&pages, &from(7), &page), !is_old);
@@ -149,7 +153,7 @@ mod tests {
 
     #[test]
     fn a_user_hears_nothing_that_another_one_was_told() {
-        let pages = Pages::default();
+        let pages = EventPageCache::default();
         let page = pages.shared(&LOCAL, &from(7));
         let root = client(Principal::Root, None);
         let alice = client(Principal::Local, Some("alice".into()));
@@ -160,7 +164,7 @@ mod tests {
 
     #[test]
     fn the_number_of_remembered_pages_is_bounded() {
-        let pages = Pages::default();
+        let pages = EventPageCache::default();
         let first = pages.shared(&LOCAL, &from(0));
         let others = (1..KEPT as u64).map(|slot| pages.shared(&LOCAL, &from(slot)));
         assert_eq!(others.count(), KEPT - 1);
@@ -174,7 +178,7 @@ mod tests {
     #[test]
     fn a_failed_request_fails_no_other_listener() {
         let ran = tenure_rt::block_on(async {
-            let (pages, from) = (Pages::default(), from(7));
+            let (pages, from) = (EventPageCache::default(), from(7));
             let ask = async |answer| pages.next(&LOCAL, &from, async { answer }).await;
             assert!(ask(None).await.is_none());
             assert!(ask(Some(told(Duration::ZERO))).await.is_some());

@@ -15,11 +15,11 @@ use tenure_core::base::time::HostTime;
 use tenure_core::base::token::PublicKey;
 use tenure_core::collections::sequence_map::SequenceMap;
 use tenure_core::config::Principal;
-use tenure_core::node::input::{Admin, Ask, Proof, Query, Request, Timing};
+use tenure_core::node::input::{Admin, ClientRequest, Proof, Query, Request, RequestTiming};
 use tenure_core::node::output::{Failure, Reply};
 use tenure_core::protocol::answer::Answer;
-use tenure_core::protocol::command::Client;
-use tenure_host::{ArrivalClock, Conn, Full, NodeSender, Replies, Stopped};
+use tenure_core::protocol::command::RetryIdentity;
+use tenure_host::{ArrivalClock, Conn, NodeSender, QueueFull, Replies, Stopped};
 use tenure_rt::sync::Notify;
 use tenure_rt::{JoinHandle, clock, lock, select, spawn, yield_now};
 
@@ -42,7 +42,7 @@ pub(crate) struct Gateway {
 struct GatewayState {
     mailbox: Mutex<Mailbox>,
     news: Notify,
-    calls: Mutex<Calls>,
+    calls: Mutex<PendingCalls>,
 }
 
 /// What has arrived since the sorting task last ran. The number of calls limits its size: each call
@@ -54,13 +54,13 @@ struct Mailbox {
     pages: usize,
     /// Calls whose callers disconnected, and whether the caller will ask again.
     gone: Vec<(u64, bool)>,
-    orphans: Vec<(ZoneId, Ask)>,
+    orphans: Vec<(ZoneId, ClientRequest)>,
     is_closed: bool,
 }
 
 /// The calls that wait for replies.
 #[derive(Default)]
-struct Calls {
+struct PendingCalls {
     next: u64,
     waiting: SequenceMap<ReplySlot>,
     /// No call with a lower number can become overdue any more.
@@ -87,7 +87,7 @@ const fn is_kept(number: u64) -> bool {
 
 /// The request that takes back the grant in a reply that no caller took. If the caller can ask for
 /// the grant again, only a lock without a timeout is taken back, after a while.
-fn orphan(number: u64, reply: Option<Box<Reply>>) -> Option<(ZoneId, Ask)> {
+fn orphan(number: u64, reply: Option<Box<Reply>>) -> Option<(ZoneId, ClientRequest)> {
     let Reply::Decided {
         answer: Answer::Granted(grant),
         token: Some(token),
@@ -98,7 +98,7 @@ fn orphan(number: u64, reply: Option<Box<Reply>>) -> Option<(ZoneId, Ask)> {
         return None;
     };
     let ask = match unheard {
-        Some(unheard) => Ask::Admin(Admin::Unheard(unheard)),
+        Some(unheard) => ClientRequest::Admin(Admin::Unheard(unheard)),
         None if is_kept(number) => return None,
         None => release(Proof::of(&grant, token)),
     };
@@ -106,8 +106,8 @@ fn orphan(number: u64, reply: Option<Box<Reply>>) -> Option<(ZoneId, Ask)> {
 }
 
 /// A request that ends a grant, however often it was entered.
-pub(crate) const fn release(proof: Proof) -> Ask {
-    Ask::Release { proof, all: true }
+pub(crate) const fn release(proof: Proof) -> ClientRequest {
+    ClientRequest::Release { proof, all: true }
 }
 
 impl ReplySlot {
@@ -126,7 +126,7 @@ impl Gateway {
     /// Connects to the node behind `sender`, and starts a task that ends when the node stops.
     pub(crate) async fn open(sender: &NodeSender) -> Result<(Arc<Self>, JoinHandle<()>), Stopped> {
         let shared = Arc::<GatewayState>::default();
-        let mail = Mail {
+        let mail = MailboxSender {
             shared: Arc::clone(&shared),
             batch: Vec::new(),
             is_congested: false,
@@ -154,10 +154,10 @@ impl Gateway {
     }
 
     /// Sends a request to the node.
-    pub(crate) fn call(&self, request: Request) -> Result<Call<'_>, Full> {
+    pub(crate) fn call(&self, request: Request) -> Result<Call<'_>, QueueFull> {
         let may_take_long = matches!(
             request.ask.inner(),
-            Ask::Watch(_) | Ask::Read(Query::Snapshot)
+            ClientRequest::Watch(_) | ClientRequest::Read(Query::Snapshot)
         );
         let reply_by = (!may_take_long).then(|| clock::now().plus(REPLY_TIMEOUT));
         let mut call = self.new_call(&request, reply_by);
@@ -168,16 +168,16 @@ impl Gateway {
     }
 
     /// Sends a request of this server itself, and repeats it while the node is busy.
-    pub(crate) async fn insist(&self, ask: Ask, zone: ZoneId) -> Result<Reply, NoAnswer> {
+    pub(crate) async fn insist(&self, ask: ClientRequest, zone: ZoneId) -> Result<Reply, NoAnswer> {
         let request = Request {
             zone,
             principal: Principal::Itself,
             on_behalf_of: None,
-            client: Client::None,
+            client: RetryIdentity::None,
             trace: TraceId::default(),
             from: None,
             claimant: None,
-            timing: Timing::default(),
+            timing: RequestTiming::default(),
             ask,
         };
         let mut call = self.new_call(&request, None);
@@ -188,7 +188,8 @@ impl Gateway {
     fn new_call(&self, request: &Request, reply_by: Option<HostTime>) -> Call<'_> {
         // A client with a key may send a retry to get the answer. A holder whose conversion gets no
         // answer continues as if it had been refused.
-        let is_kept = request.client != Client::None || matches!(request.ask, Ask::Convert(_));
+        let is_kept = request.client != RetryIdentity::None
+            || matches!(request.ask, ClientRequest::Convert(_));
         let mut calls = lock(&self.shared.calls);
         calls.next += 1;
         let number = calls.next << 1 | u64::from(is_kept);
@@ -212,7 +213,7 @@ impl Gateway {
     /// Takes back a grant whose caller disconnected before it got the reply, after the node had sent
     /// it. A lock without a timeout does not end in any other way, so this is repeated until the
     /// log has the request, or the server stops.
-    pub(crate) fn give_back(self: &Arc<Self>, zone: ZoneId, ask: Ask) {
+    pub(crate) fn give_back(self: &Arc<Self>, zone: ZoneId, ask: ClientRequest) {
         let gateway = Arc::clone(self);
         drop(spawn(async move {
             while let Ok(Reply::Failed(failure)) = gateway.insist(ask.clone(), zone).await {
@@ -326,14 +327,14 @@ const fn is_page(reply: &Reply) -> bool {
 }
 
 /// The host's side of the mailbox.
-struct Mail {
+struct MailboxSender {
     shared: Arc<GatewayState>,
     batch: Vec<(u64, Box<Reply>)>,
     /// Whether the mailbox had too many pages after the last flush.
     is_congested: bool,
 }
 
-impl Replies for Mail {
+impl Replies for MailboxSender {
     fn deliver(&mut self, request: u64, reply: Reply) {
         self.batch.push((request, Box::new(reply)));
     }
@@ -357,7 +358,7 @@ impl Replies for Mail {
     }
 }
 
-impl Drop for Mail {
+impl Drop for MailboxSender {
     fn drop(&mut self) {
         lock(&self.shared.mailbox).is_closed = true;
         self.shared.news.notify_one();
@@ -401,7 +402,7 @@ async fn time_out_calls(shared: &GatewayState) {
     }
 }
 
-impl Calls {
+impl PendingCalls {
     /// Wakes the calls that are overdue. Returns when the next one can be, since all have the same
     /// timeout.
     fn time_out(&mut self, now: HostTime) -> HostTime {

@@ -1,9 +1,9 @@
 //! The data that is derived from the token key. It changes when the key is rotated.
 
-use crate::request::authentication::Secure;
+use crate::request::authentication::ClusterTlsInfo;
 use crate::response::receipt::ReceiptSigner;
 use std::sync::Arc;
-use tenure_core::node::{Second, Secrets};
+use tenure_core::node::{SecondKeyRole, Secrets};
 use tenure_rt::sync::watch;
 
 /// The public data that is derived from the token key, and the keys that sign receipts.
@@ -15,19 +15,19 @@ pub struct Keyring {
     /// key.
     pub signer: Arc<str>,
     /// Data of a cluster with TLS.
-    pub cluster: Option<Secure>,
+    pub cluster: Option<ClusterTlsInfo>,
     /// The number of grants and sessions that may have tokens of the old key. None until all servers
     /// compute tokens from the new one.
     pub older: Option<usize>,
     /// The role of the second token key, if there is one.
-    second: Option<Second>,
+    second: Option<SecondKeyRole>,
     /// The keys of receipts, one for each token key. The first one signs.
     pub(crate) notaries: Arc<[ReceiptSigner]>,
 }
 
 impl Keyring {
     /// The data of a server with these secrets.
-    pub fn new(secrets: &Secrets, authority: Arc<str>, cluster: Option<Secure>) -> Self {
+    pub fn new(secrets: &Secrets, authority: Arc<str>, cluster: Option<ClusterTlsInfo>) -> Self {
         Self {
             signer: Arc::clone(&authority),
             authority,
@@ -47,8 +47,8 @@ impl Keyring {
     /// The last step of a rotation of the token key, if there is one.
     pub(crate) fn rotation(&self) -> Option<&'static str> {
         self.second.map(|second| match second {
-            Second::New => "added",
-            Second::Old => "swapped",
+            SecondKeyRole::New => "added",
+            SecondKeyRole::Old => "swapped",
         })
     }
 
@@ -76,16 +76,16 @@ pub fn name_of(secrets: &Secrets) -> String {
 
 /// The current [`Keyring`], which each request reads anew.
 #[derive(Clone)]
-pub struct Keyrings(pub watch::Receiver<Keyring>);
+pub struct SharedKeyring(pub watch::Receiver<Keyring>);
 
-impl Keyrings {
+impl SharedKeyring {
     /// The current data.
     pub(crate) fn now(&self) -> Keyring {
         self.0.borrow().clone()
     }
 }
 
-impl From<Keyring> for Keyrings {
+impl From<Keyring> for SharedKeyring {
     /// Data that never changes.
     fn from(only: Keyring) -> Self {
         Self(watch::channel(only).1)
@@ -96,12 +96,12 @@ impl From<Keyring> for Keyrings {
 mod tests {
     use super::{Keyring, name_of};
     use tenure_core::config::KeyHash;
-    use tenure_core::node::{Second, Secrets};
+    use tenure_core::node::{SecondKeyRole, Secrets};
 
     #[test]
     fn both_keys_are_named_while_there_are_two_and_the_first_one_signs() {
         let [old, new] = [[7; 32], [8; 32]];
-        let rotated = Secrets::new(new).accepting(Second::Old, old);
+        let rotated = Secrets::new(new).accepting(SecondKeyRole::Old, old);
         let keyring = Keyring::new(&rotated, "20cd".into(), None);
         let [old, new] = [old, new].map(|key| name_of(&Secrets::new(key)));
         assert_eq!(keyring.name(), format!("{new}+{old}"));

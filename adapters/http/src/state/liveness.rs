@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tenure_core::base::ids::ZoneId;
 use tenure_core::base::time::HostTime;
-use tenure_core::node::input::Ask;
+use tenure_core::node::input::ClientRequest;
 use tenure_rt::{clock, lock, spawn};
 
 /// How long a node may take to answer before it counts as hanging. Even a slow disk stalls for a
@@ -14,13 +14,13 @@ pub(crate) const HANGS_AFTER: Duration = Duration::from_secs(10);
 
 /// The state of the latest query to the node. There is one at a time.
 #[derive(Clone)]
-pub(crate) struct Pulse {
+pub(crate) struct LivenessProbe {
     /// When the query without an answer was sent.
     asked: Arc<Mutex<Option<HostTime>>>,
     patience: Duration,
 }
 
-impl Pulse {
+impl LivenessProbe {
     pub(crate) fn new(patience: Duration) -> Self {
         let asked = Arc::default();
         Self { asked, patience }
@@ -37,7 +37,7 @@ impl Pulse {
         let (pulse, gateway) = (self.clone(), Arc::clone(gateway));
         drop(spawn(async move {
             // This server alone answers that query, without a leader or a disk.
-            let answer = gateway.insist(Ask::Servers, ZoneId::new(0)).await;
+            let answer = gateway.insist(ClientRequest::Servers, ZoneId::new(0)).await;
             if answer.is_ok() {
                 *lock(&pulse.asked) = None;
             }

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 use tenure_core::base::hash::hash64_after;
 use tenure_core::base::ids::ZoneId;
-use tenure_core::protocol::lock_set::Parts;
+use tenure_core::protocol::lock_set::LockSet;
 use tenure_rt::lock;
 
 /// The most sets of locks whose turns a server remembers.
@@ -15,11 +15,11 @@ const SETS_MAX: usize = 4096;
 
 /// The index of the lock whose turn is next, by the hash of a zone and a set of locks.
 #[derive(Default)]
-pub(crate) struct Turns(Mutex<BTreeMap<u64, usize>>);
+pub(crate) struct RoundRobin(Mutex<BTreeMap<u64, usize>>);
 
-impl Turns {
+impl RoundRobin {
     /// The index of the lock whose turn it is. If `goes_on`, the turn passes to the next lock.
-    pub(crate) fn turn(&self, zone: ZoneId, locks: &Parts, goes_on: bool) -> usize {
+    pub(crate) fn turn(&self, zone: ZoneId, locks: &LockSet, goes_on: bool) -> usize {
         let keys = locks.iter().map(|part| part.key.as_bytes());
         let set = keys.fold(zone.get().into(), hash64_after);
         let mut turns = lock(&self.0);
@@ -39,17 +39,17 @@ impl Turns {
 
 #[cfg(test)]
 mod tests {
-    use super::{SETS_MAX, Turns};
+    use super::{RoundRobin, SETS_MAX};
     use tenure_core::base::ids::ZoneId;
     use tenure_core::protocol::command::Mode;
     use tenure_core::protocol::key::Key;
-    use tenure_core::protocol::lock_set::Parts;
+    use tenure_core::protocol::lock_set::LockSet;
 
     #[test]
     fn each_zone_has_its_own_turns_and_their_number_is_bounded() {
         let keys = ["a", "b"].map(|path| Key::from_path(path).expect("a good path"));
-        let locks = Parts::alike(keys, Mode::Exclusive).expect("they differ");
-        let turns = Turns::default();
+        let locks = LockSet::alike(keys, Mode::Exclusive).expect("they differ");
+        let turns = RoundRobin::default();
         for zone in (0..).map(ZoneId::new).take(2 * SETS_MAX) {
             assert_eq!([0; 3].map(|_| turns.turn(zone, &locks, true)), [0, 1, 0]);
         }

@@ -8,14 +8,14 @@ use tenure_rt::{clock, spawn};
 
 /// The latest round of questions. One runs at a time, and all clients share its result.
 #[derive(Default)]
-pub(crate) struct Survey(Arc<Mutex<Option<CachedSurvey>>>);
+pub(crate) struct StatusCache(Arc<Mutex<Option<CachedStatus>>>);
 
-struct CachedSurvey {
+struct CachedStatus {
     began: HostTime,
     result: Arc<RawValue>,
 }
 
-impl Survey {
+impl StatusCache {
     /// The result of a round that began after this call, for which `ask` is used if there is none
     /// yet. None only if this server stops.
     pub(crate) async fn result(
@@ -30,7 +30,7 @@ impl Survey {
             let mut last = last.lock().await;
             let round = match last.take() {
                 Some(round) if round.began >= asked => round,
-                _ => CachedSurvey {
+                _ => CachedStatus {
                     began: clock::now(),
                     result: ask.await.into(),
                 },

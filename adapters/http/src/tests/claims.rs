@@ -1,10 +1,10 @@
 //! Claims that are signed, and claims and lists in round robin.
 
-use super::test_server::{Got, World, test};
+use super::test_server::{TestResponse, World, test};
 use http::Method as M;
 use tenure_core::base::token::PrivateKey;
 
-async fn claim(world: &World, query: &str, body: &str) -> Got {
+async fn claim(world: &World, query: &str, body: &str) -> TestResponse {
     let (address, json) = (
         format!("/v1/locks?{query}"),
         "content-type: application/json",

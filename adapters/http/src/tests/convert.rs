@@ -1,12 +1,12 @@
 //! Conversion of a grant.
 
-use super::test_server::{Got, World, test};
+use super::test_server::{TestResponse, World, test};
 use http::Method as M;
 use std::sync::Arc;
 use tenure_rt::spawn;
 
 /// Requests other modes for this grant.
-async fn convert(world: &World, said: &str, token: &str, headers: &[&str]) -> Got {
+async fn convert(world: &World, said: &str, token: &str, headers: &[&str]) -> TestResponse {
     let token = format!("lock-token: {token}");
     let headers = [&[&*token], headers].concat();
     let address = format!("/v1/locks/a?{said}");

@@ -12,12 +12,12 @@ use std::task::Poll;
 use std::time::Duration;
 use tenure_core::base::ids::{Fence, RequestId, Slot, TraceId, ZoneId};
 use tenure_core::config::Principal;
-use tenure_core::node::input::{Ask, Request, Timing};
+use tenure_core::node::input::{ClientRequest, Request, RequestTiming};
 use tenure_core::node::output::{Failure, Reply};
 use tenure_core::protocol::answer::{Answer, Grant, Refusal};
-use tenure_core::protocol::command::{Client, Life, Mode, Unheard};
+use tenure_core::protocol::command::{Lifetime, Mode, RetryIdentity, UndeliveredGrant};
 use tenure_core::protocol::key::Key;
-use tenure_core::protocol::lock_set::Parts;
+use tenure_core::protocol::lock_set::LockSet;
 use tenure_rt::net::Stream;
 use tenure_rt::{clock, yield_now};
 
@@ -133,13 +133,13 @@ fn a_conversion_that_no_caller_heard_of_is_not_given_back() {
     });
 }
 
-fn granted(unheard: Option<Unheard>) -> Reply {
+fn granted(unheard: Option<UndeliveredGrant>) -> Reply {
     let key = Key::from_path("a").expect("a short path is a key");
     let grant = Grant {
         zone: ZoneId::new(0),
-        parts: Parts::one(key, Mode::Exclusive),
+        parts: LockSet::one(key, Mode::Exclusive),
         fence: Fence::new(7),
-        life: Life::Static,
+        life: Lifetime::Static,
         session: None,
         holder: Bytes::new(),
         remaining_ms: None,
@@ -162,14 +162,14 @@ fn granted(unheard: Option<Unheard>) -> Reply {
 fn what_could_not_be_given_back_is_tried_again() {
     const ASKED: &str = "tenure_request_duration_seconds_count{operation=\"local\"}";
     test(async {
-        let unheard = Unheard {
+        let unheard = UndeliveredGrant {
             fence: Fence::new(7),
             session: None,
             request: 3,
         };
-        let key = Client::Key(RequestId::new(1));
+        let key = RetryIdentity::Key(RequestId::new(1));
         for (client, unheard, by) in [
-            (Client::None, None, "release"),
+            (RetryIdentity::None, None, "release"),
             (key, Some(unheard), "other"),
         ] {
             let failed = |failure| vec![Reply::Failed(failure)];
@@ -201,8 +201,8 @@ fn what_could_not_be_given_back_is_tried_again() {
                 trace: TraceId::default(),
                 from: None,
                 claimant: None,
-                timing: Timing::default(),
-                ask: Ask::Servers, // the script grants a lock for any request
+                timing: RequestTiming::default(),
+                ask: ClientRequest::Servers, // the script grants a lock for any request
             };
             let call = world.gateway.call(request).expect("there is room");
             count(ASKED, 1.0).await;

@@ -16,11 +16,11 @@ use tenure_core::base::token::TokenText;
 use tenure_core::config::{Config, Role};
 use tenure_core::node::output::{Failure, NotReady, Reply};
 use tenure_core::protocol::answer::{Blocker, Grant, Refusal, Table};
-use tenure_core::protocol::command::{Life, Mode};
+use tenure_core::protocol::command::{Lifetime, Mode};
 use tenure_core::protocol::key::{Key, Value};
-use tenure_core::protocol::lock_set::Parts;
+use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::protocol::tags::Tags;
-use tenure_core::query::{CardView, HolderView, LockView, Order, Page, WaiterView};
+use tenure_core::query::{HolderView, LockView, MetadataView, Order, Page, WaiterView};
 use tenure_core::wire::codes;
 use tenure_rt::block_on;
 
@@ -31,12 +31,12 @@ const SLOT: Slot = Slot::new(42);
 fn grant() -> Grant {
     Grant {
         zone: ZoneId::new(0),
-        parts: Parts::one(
+        parts: LockSet::one(
             Key::from_path("deploy/prod").expect("it is a path"),
             Mode::Exclusive,
         ),
         fence: Fence::new(1_843_000_000_000_017),
-        life: Life::Lease { ttl_ms: 60_000 },
+        life: Lifetime::Lease { ttl_ms: 60_000 },
         session: None,
         holder: Bytes::from_static(b"alice"),
         remaining_ms: Some(60_000),
@@ -70,7 +70,7 @@ fn lost() -> LockView {
 
 /// A lock with a value that its holder wrote.
 fn written(value: Bytes) -> LockView {
-    let card = CardView {
+    let card = MetadataView {
         version: Version::new(4097),
         value,
         fence: Fence::new(17),
@@ -125,7 +125,7 @@ fn word() -> TokenText {
 
 fn granted() -> Vec<(&'static str, Response)> {
     let fixed = Grant {
-        life: Life::Static,
+        life: Lifetime::Static,
         remaining_ms: None,
         ..grant()
     };
@@ -139,7 +139,7 @@ fn granted() -> Vec<(&'static str, Response)> {
         ..grant()
     };
     let entered = Grant {
-        life: Life::Session,
+        life: Lifetime::Session,
         session: Some(SessionId::new(0xabc)),
         entered: 2,
         ..grant()

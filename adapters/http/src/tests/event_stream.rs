@@ -14,13 +14,13 @@ use tenure_core::query::{EventId, EventPage};
 const ACCEPT: &str = "Accept: text/event-stream";
 
 /// The events that a browser gets from a stream.
-struct Source {
+struct EventSource {
     body: Body,
     last_id: String,
     events: VecDeque<(String, Value)>,
 }
 
-impl Source {
+impl EventSource {
     /// Opens a stream, and reads its first part.
     async fn open(world: &World, address: &str, last_id: Option<&str>) -> Self {
         let mut request = Request::get(address).header("accept", "text/event-stream");
@@ -91,15 +91,15 @@ fn a_reconnected_listener_gets_each_event_exactly_once() {
     test(async {
         let world = World::real().await;
         // The listener got its position before there was any event.
-        let before = Source::open(&world, "/v1/events", None).await.last_id;
+        let before = EventSource::open(&world, "/v1/events", None).await.last_id;
         take(&world, &["a", "b", "c"]).await;
-        let mut source = Source::open(&world, "/v1/events", Some(&before)).await;
+        let mut source = EventSource::open(&world, "/v1/events", Some(&before)).await;
         assert_eq!(source.locks(3).await, ["a", "b", "c"]);
         let last = source.last_id.clone();
         drop(source);
         take(&world, &["d"]).await;
         // The listener reconnects with its first address.
-        let mut source = Source::open(&world, "/v1/events?since=0", Some(&last)).await;
+        let mut source = EventSource::open(&world, "/v1/events?since=0", Some(&last)).await;
         take(&world, &["e"]).await;
         assert_eq!(source.locks(2).await, ["d", "e"]);
     });
@@ -110,7 +110,7 @@ fn a_stream_says_what_the_list_says() {
     test(async {
         let world = World::real().await;
         take(&world, &["a"]).await;
-        let mut source = Source::open(&world, "/v1/events?since=0", None).await;
+        let mut source = EventSource::open(&world, "/v1/events?since=0", None).await;
         let (name, mut told) = source.next().await.expect("it goes on");
         let mut listed = world.get("/v1/events?since=0").await.json()["events"][0].take();
         assert_eq!((&*name, &listed["event"]), ("granted", &"granted".into()));
@@ -127,9 +127,9 @@ fn a_listener_gets_only_the_events_of_its_locks() {
         let world = World::real().await;
         let put = world.ask(Method::PUT, "/v1/zones/b", &[], "").await;
         assert_eq!(put.status, 200, "{}", put.text);
-        let mut some = Source::open(&world, "/v1/events?prefix=mine/", None).await;
-        let mut one = Source::open(&world, "/v1/events?lock=mine/2", None).await;
-        let mut there = Source::open(&world, "/v1/zones/b/events", None).await;
+        let mut some = EventSource::open(&world, "/v1/events?prefix=mine/", None).await;
+        let mut one = EventSource::open(&world, "/v1/events?lock=mine/2", None).await;
+        let mut there = EventSource::open(&world, "/v1/zones/b/events", None).await;
         take(&world, &["mine/1", "other", "mine/2", "mine/3"]).await;
         let taken = world.post("/v1/zones/b/locks/there").await;
         assert_eq!(taken.status, 200, "{}", taken.text);
@@ -156,7 +156,7 @@ fn a_listener_is_told_of_missed_events_and_a_failing_server_ends_the_stream() {
     test(async {
         let failed = vec![Reply::Failed(Failure::NoQuorum)];
         let world = World::scripted(vec![nothing(7, false), nothing(9, true), failed]).await;
-        let mut source = Source::open(&world, "/v1/events?since=3", None).await;
+        let mut source = EventSource::open(&world, "/v1/events?since=3", None).await;
         assert_eq!(source.last_id, "7");
         let (name, _) = source.next().await.expect("it goes on");
         assert_eq!((&*name, &*source.last_id), ("cut", "9"));
@@ -185,7 +185,7 @@ fn a_script_hears_the_heartbeat_that_it_asks_for() {
     test(async {
         let pages = [7, 8, 9].map(|slot| nothing(slot, slot == 9));
         let world = World::scripted(pages.into()).await;
-        let mut source = Source::open(&world, "/v1/events?heartbeat=true", None).await;
+        let mut source = EventSource::open(&world, "/v1/events?heartbeat=true", None).await;
         for id in ["7", "8"] {
             let (name, event) = source.next().await.expect("it goes on");
             assert_eq!(
@@ -205,7 +205,7 @@ fn nothing_is_kept_for_a_slow_listener() {
     test(async {
         let pages = (1..=20).map(|slot| nothing(slot, false)).collect();
         let world = World::scripted(pages).await;
-        let _slow = Source::open(&world, "/v1/events", None).await;
+        let _slow = EventSource::open(&world, "/v1/events", None).await;
         let mut last = Value::Null;
         for _ in 0..8 {
             last = world.get("/v1/events").await.json()["since"].take();
@@ -223,8 +223,8 @@ fn listeners_at_the_same_position_share_a_page() {
     test(async {
         let pages = [7, 7, 9, 11].map(|slot| nothing(slot, false));
         let world = World::scripted(pages.into()).await;
-        let mut one = Source::open(&world, "/v1/events", None).await;
-        let mut other = Source::open(&world, "/v1/events", None).await;
+        let mut one = EventSource::open(&world, "/v1/events", None).await;
+        let mut other = EventSource::open(&world, "/v1/events", None).await;
         for source in [&mut one, &mut other] {
             assert_eq!(source.last_id, "7");
             assert!(source.read().await);
@@ -239,7 +239,7 @@ fn a_page_that_leads_nowhere_is_asked_for_anew() {
     test(async {
         let pages = [7, 7, 8].map(|slot| nothing(slot, false));
         let world = World::scripted(pages.into()).await;
-        let mut source = Source::open(&world, "/v1/events", None).await;
+        let mut source = EventSource::open(&world, "/v1/events", None).await;
         for id in ["7", "8"] {
             assert!(source.read().await);
             assert_eq!(source.last_id, id);
@@ -251,8 +251,8 @@ fn a_page_that_leads_nowhere_is_asked_for_anew() {
 fn a_listener_that_shares_its_request_may_hang_up() {
     test(async {
         let world = World::real().await;
-        let first = Source::open(&world, "/v1/events", None).await;
-        let mut second = Source::open(&world, "/v1/events", None).await;
+        let first = EventSource::open(&world, "/v1/events", None).await;
+        let mut second = EventSource::open(&world, "/v1/events", None).await;
         tenure_rt::yield_now().await;
         drop(first);
         take(&world, &["a"]).await;

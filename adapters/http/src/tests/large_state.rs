@@ -45,7 +45,7 @@ impl Cost {
 
 #[test]
 fn no_command_or_route_makes_a_round_long() {
-    let mut large = state::Large::new();
+    let mut large = state::LargeState::new();
     commands::send_all(&mut large);
     let large = Arc::new(Mutex::new(large));
     routes::send_all(&large);

@@ -1,6 +1,6 @@
 //! Limits: their routes, and claims for them.
 
-use super::test_server::{Got, World, test};
+use super::test_server::{TestResponse, World, test};
 use http::Method as M;
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -11,24 +11,29 @@ const WEB: &str = r#"{"limits":"repo=\"web\"","holder":"ann"}"#;
 
 impl World {
     /// Sends a form, or JSON, as `curl -d` does.
-    pub(super) async fn send_body(&self, method: M, address: &str, body: &str) -> Got {
+    pub(super) async fn send_body(&self, method: M, address: &str, body: &str) -> TestResponse {
         let form = ["content-type: application/x-www-form-urlencoded"];
         self.ask(method, address, &form, body).await
     }
 
     /// Sends a request with nothing but what the answer with a grant says.
-    pub(super) async fn by_grant(&self, method: M, grant: &Got, verb: &str) -> Got {
+    pub(super) async fn by_grant(
+        &self,
+        method: M,
+        grant: &TestResponse,
+        verb: &str,
+    ) -> TestResponse {
         let address = grant.str("location") + verb;
         let token = format!("lock-token: {}", grant.str("token"));
         self.ask(method, &address, &[&token], "").await
     }
 
-    pub(super) async fn put_limit(&self, name: &str, body: &str) -> Got {
+    pub(super) async fn put_limit(&self, name: &str, body: &str) -> TestResponse {
         let address = format!("/v1/limits/{name}");
         self.send_body(M::PUT, &address, body).await
     }
 
-    async fn claim(&self, body: &str) -> Got {
+    async fn claim(&self, body: &str) -> TestResponse {
         self.send_body(M::POST, "/v1/locks", body).await
     }
 

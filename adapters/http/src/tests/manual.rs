@@ -1,6 +1,6 @@
 //! Runs the manual's examples with curl: those of each page in order, with one server.
 
-use super::test_server::{Got, World, test};
+use super::test_server::{TestResponse, World, test};
 use http::Method;
 use std::collections::BTreeMap;
 use std::str::FromStr;
@@ -86,7 +86,7 @@ impl FromStr for Curl {
     }
 }
 
-async fn run(world: &World, line: &str) -> Got {
+async fn run(world: &World, line: &str) -> TestResponse {
     let curl: Curl = line
         .parse()
         .unwrap_or_else(|error| panic!("{line}: {error}"));

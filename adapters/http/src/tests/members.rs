@@ -1,9 +1,9 @@
 //! Servers join and leave, over HTTP.
 
-use super::test_server::{Got, World, test};
+use super::test_server::{TestResponse, World, test};
 use http::Method;
 use tenure_core::base::ids::{Epoch, NodeId, Slot};
-use tenure_core::config::{Config, Membership, Role, Seat, Shared};
+use tenure_core::config::{Config, Membership, Role, Seat, SharedConfig};
 
 const NEW: &str = "peer=127.0.0.1:7622&client=127.0.0.1:7621&http=127.0.0.1:7620";
 
@@ -16,7 +16,7 @@ fn bytes(hex: &str) -> Vec<u8> {
     digits.map(byte).collect()
 }
 
-async fn join(world: &World, proof: &str) -> Got {
+async fn join(world: &World, proof: &str) -> TestResponse {
     world.post(&format!("/v1/members:join?{proof}&{NEW}")).await
 }
 
@@ -40,9 +40,9 @@ fn a_server_with_a_secret_joins_once_and_may_ask_twice() {
         );
         // The answer has what the server needs for its start: the first configuration and the
         // current one.
-        let genesis = Shared::parse(&bytes(&got.str("genesis"))).expect("it is one");
+        let genesis = SharedConfig::parse(&bytes(&got.str("genesis"))).expect("it is one");
         assert_eq!(genesis.members().len(), 1);
-        let shared = Shared::parse(&bytes(&got.str("config"))).expect("it is one");
+        let shared = SharedConfig::parse(&bytes(&got.str("config"))).expect("it is one");
         let config = Config::of(NodeId::new(2), shared).expect("it is a member");
         assert_eq!(config.cluster().to_string(), got.str("cluster"));
         // The server repeats its request, as if the answer had been lost.
@@ -183,7 +183,7 @@ fn a_member_whose_answer_was_lost_is_added_once() {
         let add = format!("/v1/members?{NEW}&role=observer&by=ann");
         let first = world.post(&add).await;
         assert_eq!(first.status, 200, "{}", first.text);
-        let already = |first: &Got| first.text.replace('}', r#","already":true}"#);
+        let already = |first: &TestResponse| first.text.replace('}', r#","already":true}"#);
         // The configuration may have changed meanwhile.
         world.post("/v1/members:invite").await;
         let again = world.post(&add).await;

@@ -1,7 +1,7 @@
 //! Checks the `OpenAPI` document: its fields with each operation, its paths with the router, and
 //! its schemas with every response in any test.
 
-use super::test_server::{Got, World, test};
+use super::test_server::{TestResponse, World, test};
 use crate::api::openapi::DOCUMENT;
 use crate::api::operation::ApiOperation;
 use crate::api::route_lookup::find;
@@ -58,7 +58,7 @@ fn operation_at(method: &Method, path: &str) -> Option<&'static ApiOperation> {
 }
 
 /// Fails if the document does not describe this response.
-pub(super) fn is_documented(method: &Method, uri: &Uri, got: &Got) {
+pub(super) fn is_documented(method: &Method, uri: &Uri, got: &TestResponse) {
     let Some(operation) = operation_at(method, uri.path()) else {
         assert!(
             !got.status.is_success() || is_page(uri.path()),

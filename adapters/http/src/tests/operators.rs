@@ -5,10 +5,10 @@ use bytes::Bytes;
 use http::Method;
 use tenure_core::base::ids::{SessionId, TraceId, ZoneId};
 use tenure_core::config::Principal;
-use tenure_core::node::input::{Ask, Request, Timing};
+use tenure_core::node::input::{ClientRequest, Request, RequestTiming};
 use tenure_core::node::output::Reply;
 use tenure_core::protocol::answer::Answer;
-use tenure_core::protocol::command::Client;
+use tenure_core::protocol::command::RetryIdentity;
 
 /// Opens a session like a native client.
 async fn session(world: &World) -> SessionId {
@@ -16,12 +16,12 @@ async fn session(world: &World) -> SessionId {
         zone: ZoneId::new(0),
         principal: Principal::Local,
         on_behalf_of: None,
-        client: Client::None,
+        client: RetryIdentity::None,
         trace: TraceId::default(),
         from: None,
         claimant: None,
-        timing: Timing::default(),
-        ask: Ask::OpenSession {
+        timing: RequestTiming::default(),
+        ask: ClientRequest::OpenSession {
             ttl_ms: 20_000,
             identifier: Bytes::from_static(b"host-7"),
             threads: true,

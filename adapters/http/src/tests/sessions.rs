@@ -1,6 +1,6 @@
 //! Sessions, and re-entrant locks.
 
-use super::test_server::{Got, World, test};
+use super::test_server::{TestResponse, World, test};
 use http::Method as M;
 use std::sync::Arc;
 use tenure_rt::spawn;
@@ -23,18 +23,18 @@ impl Client {
         }
     }
 
-    async fn ask(&self, world: &World, method: M, address: &str) -> Got {
+    async fn ask(&self, world: &World, method: M, address: &str) -> TestResponse {
         world.ask(method, address, &[&self.header], "").await
     }
 
     /// Sends a request to the address of the session.
-    async fn on_itself(&self, world: &World, method: M, verb: &str) -> Got {
+    async fn on_itself(&self, world: &World, method: M, verb: &str) -> TestResponse {
         let address = format!("/v1/sessions/{}{verb}", self.id);
         self.ask(world, method, &address).await
     }
 
     /// Sends a request with the token of a grant.
-    async fn with(&self, world: &World, token: &str, method: M, address: &str) -> Got {
+    async fn with(&self, world: &World, token: &str, method: M, address: &str) -> TestResponse {
         let token = format!("lock-token: {token}");
         let headers = [self.header.as_str(), &token];
         world.ask(method, address, &headers, "").await

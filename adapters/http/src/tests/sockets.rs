@@ -1,7 +1,7 @@
 //! Raw bytes over a socket, as curl sends them.
 
 use super::test_server::{World, config, keyring, test};
-use crate::{ServeError, Served, check_address, serve};
+use crate::{HttpServerConfig, ServeError, check_address, serve};
 use bytes::BytesMut;
 use http::Method;
 use prometheus::Registry;
@@ -12,13 +12,13 @@ use tenure_core::node::output::{Failure, Reply};
 use tenure_host::publish;
 use tenure_rt::connection_limit::ConnectionLimit;
 use tenure_rt::net::{Dialer, Listener, Stream};
-use tenure_rt::tls::Given;
+use tenure_rt::tls::OperatorCerts;
 use tenure_rt::{clock, spawn};
 
 const LOCK: &str = "/v1/locks/deploy/prod";
 
-pub(super) fn served(world: &World) -> Served {
-    Served {
+pub(super) fn served(world: &World) -> HttpServerConfig {
+    HttpServerConfig {
         registry: Registry::new(),
         config: publish(config(1)).1,
         genesis: config(1).shared().encode(),
@@ -27,7 +27,7 @@ pub(super) fn served(world: &World) -> Served {
         peer: "127.0.0.1:7602".to_owned(),
         keyring: keyring(&Secrets::new([7; 32]), None),
         dialer: Dialer::PLAIN,
-        given: Given::default(),
+        given: OperatorCerts::default(),
         snapshot_path: Box::new(|id| id.to_string().into()),
         on_readiness: None,
     }

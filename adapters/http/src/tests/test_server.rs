@@ -5,15 +5,15 @@ use crate::api::router::Router;
 use crate::context::{AppState, WAIT_MARGIN};
 use crate::handlers::snapshot::BINARY;
 use crate::metrics::HttpMetrics;
-use crate::request::authentication::Secure;
-use crate::request::trace::TraceIds;
-use crate::response::memory_limit::AnswerLimit;
-use crate::state::event_cache::Pages;
+use crate::request::authentication::ClusterTlsInfo;
+use crate::request::trace::TraceIdGenerator;
+use crate::response::memory_limit::ResponseMemoryLimit;
+use crate::state::event_cache::EventPageCache;
 use crate::state::gateway::Gateway;
-use crate::state::keyring::{Keyring, Keyrings};
-use crate::state::liveness::Pulse;
-use crate::state::round_robin::Turns;
-use crate::state::status_cache::Survey;
+use crate::state::keyring::{Keyring, SharedKeyring};
+use crate::state::liveness::LivenessProbe;
+use crate::state::round_robin::RoundRobin;
+use crate::state::status_cache::StatusCache;
 use crate::transport::body::{Body, Response};
 use crate::transport::request_source::Source;
 use bytes::Bytes;
@@ -30,14 +30,15 @@ use tenure_core::config::{Config, Member, Membership};
 use tenure_core::entry::Entry;
 use tenure_core::node::input::{Input, Token};
 use tenure_core::node::output::{Output, Reply};
-use tenure_core::node::{Node, Origin, Secrets};
+use tenure_core::node::{InitialState, Node, Secrets};
 use tenure_core::replica::message::Message;
-use tenure_core::replica::record::{Record, Recovered};
+use tenure_core::replica::record::{Record, RecoveredState};
 use tenure_host::{
-    Appended, DiskJob, Group, Host, HostOptions, Log, NodeSender, Peers, Steps, SyncMode, publish,
+    Appended, DiskJob, Host, HostOptions, Log, NodeInterface, NodeSender, Peers, SealedGroup,
+    SyncMode, publish,
 };
 use tenure_rt::net::Dialer;
-use tenure_rt::tls::Given;
+use tenure_rt::tls::OperatorCerts;
 use tenure_rt::{block_on, clock, spawn};
 
 /// A file that stands for each snapshot. The server does not look into it.
@@ -45,12 +46,12 @@ const SNAPSHOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/Cargo.toml");
 
 /// Keeps entries in memory, for the node to load them again.
 #[derive(Default)]
-struct Memory(BTreeMap<Slot, Entry>);
+struct MemoryLog(BTreeMap<Slot, Entry>);
 
-struct Nothing;
+struct NoIo;
 
-impl Log for Memory {
-    type Group = Nothing;
+impl Log for MemoryLog {
+    type Group = NoIo;
     type Truncation = ();
 
     fn append(&mut self, _: RecordNo, record: &Record) -> io::Result<Appended> {
@@ -63,8 +64,8 @@ impl Log for Memory {
         Ok(Appended::Yes)
     }
 
-    fn seal(&mut self) -> io::Result<Nothing> {
-        Ok(Nothing)
+    fn seal(&mut self) -> io::Result<NoIo> {
+        Ok(NoIo)
     }
 
     fn promise(&mut self, _: Ballot, _: Option<Membership>) -> DiskJob<()> {
@@ -78,13 +79,13 @@ impl Log for Memory {
     }
 }
 
-impl Group for Nothing {
+impl SealedGroup for NoIo {
     fn sync(self) -> io::Result<()> {
         Ok(())
     }
 }
 
-impl Peers for Nothing {
+impl Peers for NoIo {
     fn send(&mut self, _: NodeId, _: &Message) {}
 
     fn flush(&mut self) {}
@@ -94,7 +95,7 @@ impl Peers for Nothing {
 /// With an empty list the node does not answer that request.
 struct Script(Vec<Vec<Reply>>);
 
-impl Steps for Script {
+impl NodeInterface for Script {
     fn step(&mut self, _: HostTime, input: Input, out: &mut Vec<Output>) {
         if let Input::Request { tag, .. } = input
             && !self.0.is_empty()
@@ -125,11 +126,14 @@ pub(super) fn config(servers: u64) -> Config {
 
 /// A node at its first start.
 pub(super) fn boot(config: &Config, now: HostTime) -> Node {
-    let recovered = Recovered {
+    let recovered = RecoveredState {
         boot: Boot::new(1),
-        ..Recovered::default()
+        ..RecoveredState::default()
     };
-    let (origin, secrets) = (Origin::of(config, Fence::new(1000)), Secrets::new([9; 32]));
+    let (origin, secrets) = (
+        InitialState::of(config, Fence::new(1000)),
+        Secrets::new([9; 32]),
+    );
     Node::boot(config, origin, recovered, None, &secrets, Seed::new(1), now)
 }
 
@@ -142,13 +146,13 @@ pub(super) struct World {
 
 /// The response to a request.
 #[derive(Debug)]
-pub(super) struct Got {
+pub(super) struct TestResponse {
     pub(super) status: StatusCode,
     pub(super) headers: HeaderMap,
     pub(super) text: String,
 }
 
-impl Got {
+impl TestResponse {
     pub(super) fn json(&self) -> serde_json::Value {
         serde_json::from_str(&self.text).expect("the answer is JSON")
     }
@@ -205,7 +209,11 @@ impl World {
     }
 
     /// A server with this node.
-    pub(super) async fn start(node: impl Steps, config: Config, wait_margin: Duration) -> Self {
+    pub(super) async fn start(
+        node: impl NodeInterface,
+        config: Config,
+        wait_margin: Duration,
+    ) -> Self {
         let (sender, inbox) = NodeSender::new();
         let registry = Registry::new();
         sender.refused().show(&registry);
@@ -216,7 +224,7 @@ impl World {
         };
         let genesis = config.shared().encode();
         let (publisher, published) = publish(config);
-        let host = Host::new(node, Memory::default(), Nothing, inbox, options);
+        let host = Host::new(node, MemoryLog::default(), NoIo, inbox, options);
         let host = host.publishing(publisher);
         drop(spawn(host.run()));
         let (gateway, _) = Gateway::open(&sender).await.expect("the host runs");
@@ -228,15 +236,15 @@ impl World {
             peer: "127.0.0.1:7602".to_owned(),
             dialer: Dialer::PLAIN,
             keyring: keyring(&Secrets::new([7; 32]), None),
-            given: Given::default(),
+            given: OperatorCerts::default(),
             metrics: HttpMetrics::new(registry),
-            trace_ids: TraceIds::default(),
-            survey: Survey::default(),
-            pages: Pages::default(),
-            answer_limit: AnswerLimit::new(),
-            turns: Turns::default(),
+            trace_ids: TraceIdGenerator::default(),
+            survey: StatusCache::default(),
+            pages: EventPageCache::default(),
+            answer_limit: ResponseMemoryLimit::new(),
+            turns: RoundRobin::default(),
             wait_margin,
-            pulse: Pulse::new(wait_margin),
+            pulse: LivenessProbe::new(wait_margin),
             places_max: 100,
         };
         Self {
@@ -253,7 +261,7 @@ impl World {
         address: &str,
         headers: &[&str],
         body: &str,
-    ) -> Got {
+    ) -> TestResponse {
         let mut request = Request::builder().method(method).uri(address);
         for header in headers {
             let (name, value) = header.split_once(": ").expect("it is a header");
@@ -268,7 +276,7 @@ impl World {
         self.router.clone().serve(request, Source::default()).await
     }
 
-    pub(super) async fn send(&self, request: Request<Body>) -> Got {
+    pub(super) async fn send(&self, request: Request<Body>) -> TestResponse {
         let (method, uri) = (request.method().clone(), request.uri().clone());
         let (head, body) = self.begin(request).await.into_parts();
         let bytes = bytes_of(body).await;
@@ -281,7 +289,7 @@ impl World {
         } else {
             String::from_utf8(bytes.to_vec()).expect("answers are UTF-8")
         };
-        let got = Got {
+        let got = TestResponse {
             status: head.status,
             headers: head.headers,
             text,
@@ -298,7 +306,7 @@ impl World {
         address: &str,
         headers: &[&str],
         body: &str,
-    ) -> Got {
+    ) -> TestResponse {
         loop {
             let got = self.ask(method.clone(), address, headers, body).await;
             if !got.text.contains(r#""leader":null"#) {
@@ -308,11 +316,11 @@ impl World {
         }
     }
 
-    pub(super) async fn get(&self, address: &str) -> Got {
+    pub(super) async fn get(&self, address: &str) -> TestResponse {
         self.ask(Method::GET, address, &[], "").await
     }
 
-    pub(super) async fn post(&self, address: &str) -> Got {
+    pub(super) async fn post(&self, address: &str) -> TestResponse {
         self.ask(Method::POST, address, &[], "").await
     }
 
@@ -342,6 +350,6 @@ pub(super) fn test(body: impl Future<Output = ()>) {
 }
 
 /// The keyring of a server with these secrets.
-pub(super) fn keyring(secrets: &Secrets, cluster: Option<Secure>) -> Keyrings {
+pub(super) fn keyring(secrets: &Secrets, cluster: Option<ClusterTlsInfo>) -> SharedKeyring {
     Keyring::new(secrets, "20cd".repeat(8).into(), cluster).into()
 }

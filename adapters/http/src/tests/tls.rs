@@ -2,8 +2,8 @@
 
 use super::sockets::{hear, say, served};
 use super::test_server::{World, test};
-use crate::client::{Ask, ask_there};
-use crate::{Keyring, Keyrings, Secure, serve};
+use crate::client::{HttpRequest, ask_there};
+use crate::{ClusterTlsInfo, Keyring, SharedKeyring, serve};
 use http::Method;
 use serde_json::Value;
 use std::net::SocketAddr;
@@ -13,7 +13,7 @@ use tenure_core::node::Secrets;
 use tenure_rt::net::{Dialer, Listener, OnLoopback, Stream};
 use tenure_rt::spawn;
 use tenure_rt::sync::watch;
-use tenure_rt::tls::{Authorities, Connector, Given, OwnCertificate, Port, TlsAcceptor};
+use tenure_rt::tls::{Authorities, Connector, LocalCertificate, OperatorCerts, Port, TlsAcceptor};
 
 const TOKEN_KEY: &str = "the key of all tokens";
 
@@ -23,7 +23,7 @@ struct Server {
     authority: String,
     authorities: Authorities,
     /// The certificates that its operator provided.
-    given: Given,
+    given: OperatorCerts,
     keyring: watch::Sender<Keyring>,
     root: Dialer,
     stranger: Dialer,
@@ -33,23 +33,23 @@ impl Server {
     async fn start(world: &World) -> Self {
         let secrets = Secrets::new([7; 32]);
         let authority = Authorities::of(&secrets).expect("the key is good");
-        let server = OwnCertificate::server(&authority, Vec::new()).expect("the key is good");
-        let root = OwnCertificate::root(&authority).expect("the key is good");
+        let server = LocalCertificate::server(&authority, Vec::new()).expect("the key is good");
+        let root = LocalCertificate::root(&authority).expect("the key is good");
         let any = SocketAddr::from(([127, 0, 0, 1], 0));
         let listener = Listener::bind(any).await.expect("a port is free");
         let address = listener.local_addr().expect("it listens");
-        let given = Given::default();
+        let given = OperatorCerts::default();
         let acceptor = TlsAcceptor::new(&server, &given, Port::Http);
         let mut served = served(world);
         let named: Arc<str> = authority.id().to_string().into();
-        let cluster = Secure {
+        let cluster = ClusterTlsInfo {
             certificate: authority.pem().into(),
             authority: Arc::clone(&named),
             token_key: Some(TOKEN_KEY.into()),
         };
         let keyring = Keyring::new(&secrets, named, Some(cluster));
         let (keyring, read) = watch::channel(keyring);
-        served.keyring = Keyrings(read);
+        served.keyring = SharedKeyring(read);
         drop(spawn(serve(listener.with_tls(Some(acceptor)), served)));
         let dialer = |me| Dialer::with(Connector::new(authority.id(), me), OnLoopback::Tls);
         Self {
@@ -63,17 +63,17 @@ impl Server {
         }
     }
 
-    async fn says(&self, dialer: &Dialer, ask: &Ask<'_>) -> (u16, Value) {
+    async fn says(&self, dialer: &Dialer, ask: &HttpRequest<'_>) -> (u16, Value) {
         let said = ask_there(dialer, (self.address, "tenure.internal"), ask).await;
         said.expect("it answers")
     }
 }
 
-fn post<'a>(path: &'a str, form: &'a [(&'a str, &'a str)]) -> Ask<'a> {
-    Ask {
+fn post<'a>(path: &'a str, form: &'a [(&'a str, &'a str)]) -> HttpRequest<'a> {
+    HttpRequest {
         method: "POST",
         form,
-        ..Ask::get(path)
+        ..HttpRequest::get(path)
     }
 }
 
@@ -82,7 +82,9 @@ fn an_anonymous_client_sees_only_the_health_and_an_operator_everything() {
     test(async {
         let world = World::real().await;
         let server = Server::start(&world).await;
-        let healthy = server.says(&server.stranger, &Ask::get("/healthz")).await;
+        let healthy = server
+            .says(&server.stranger, &HttpRequest::get("/healthz"))
+            .await;
         assert_eq!(healthy.0, 200);
         for path in [
             "/v1/locks",
@@ -90,14 +92,16 @@ fn an_anonymous_client_sees_only_the_health_and_an_operator_everything() {
             "/v1/config",
             "/metrics",
         ] {
-            let (status, problem) = server.says(&server.stranger, &Ask::get(path)).await;
+            let (status, problem) = server.says(&server.stranger, &HttpRequest::get(path)).await;
             assert_eq!(
                 (status, &problem["code"]),
                 (401, &"unauthenticated".into()),
                 "{path}"
             );
         }
-        let (status, _) = server.says(&server.root, &Ask::get("/v1/locks")).await;
+        let (status, _) = server
+            .says(&server.root, &HttpRequest::get("/v1/locks"))
+            .await;
         assert_eq!(status, 200);
     });
 }
@@ -202,7 +206,7 @@ fn only_an_approval_admits_a_server_however_many_changes_come_between() {
         assert_eq!(join().await.0, 503);
         for role in ["voter", "observer"] {
             let form = [("role", role)];
-            let by_admin = Ask {
+            let by_admin = HttpRequest {
                 api_key: admin["api_key"].as_str(),
                 ..post("/v1/members/2:role", &form)
             };
@@ -239,7 +243,9 @@ fn an_api_key_that_ends_with_the_old_token_key_is_marked() {
         // After a restart, a server does not know at once that all others sign with the new key.
         let forgets = |keyring: &mut Keyring| keyring.authority = server.authority.as_str().into();
         server.keyring.send_modify(forgets);
-        let (_, listed) = server.says(&server.root, &Ask::get("/v1/users")).await;
+        let (_, listed) = server
+            .says(&server.root, &HttpRequest::get("/v1/users"))
+            .await;
         let users = listed["users"].as_array().expect("there are some").iter();
         let old = users.filter(|user| user["api_keys"][0]["old"] == true);
         let old: Vec<_> = old.filter_map(|user| user["user"].as_str()).collect();
@@ -268,7 +274,7 @@ fn what_lasts_ends_when_the_certificate_by_which_it_was_asked_is_worth_nothing()
         let off = world.ask(Method::PATCH, "/v1/config?rights=off", &[], "");
         assert_eq!(off.await.status, 200);
         let company = Authorities::of(&Secrets::new([8; 32])).expect("the key is good");
-        let owner = OwnCertificate::root(&company).expect("the key is good");
+        let owner = LocalCertificate::root(&company).expect("the key is good");
         let believed = server.given.believe(company.pem().as_bytes(), b"");
         believed.expect("it is an authority");
         let ours = server.authority.parse().expect("it names an authority");

@@ -1,6 +1,6 @@
 //! The rights of users over HTTP, and the errors without a right.
 
-use super::test_server::{Got, World, test};
+use super::test_server::{TestResponse, World, test};
 use crate::api::routes::OPERATIONS;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -18,7 +18,7 @@ async fn add(world: &World, user: &str, right: &str) -> String {
     format!("Authorization: Bearer {}", got.str("api_key"))
 }
 
-fn is_forbidden(got: &Got) -> bool {
+fn is_forbidden(got: &TestResponse) -> bool {
     got.status == 403 && got.json()["code"] == "forbidden"
 }
 

@@ -1,7 +1,7 @@
 //! Work queues: their routes, and the claims of workers.
 
 use super::sockets::{say, serve_at_free_port};
-use super::test_server::{Got, World, test};
+use super::test_server::{TestResponse, World, test};
 use crate::transport::body::Body;
 use http::{Method as M, Request};
 use serde_json::{Value, json};
@@ -16,11 +16,11 @@ const TAKE: &str = "/v1/queues/q:take";
 const WORKERS: &str = "/v1/locks/%7B_queue=%22q%22,_take=%22oldest%22%7D";
 
 impl World {
-    async fn push(&self, body: &str) -> Got {
+    async fn push(&self, body: &str) -> TestResponse {
         self.send_body(M::POST, ITEMS, body).await
     }
 
-    async fn take(&self, body: &str) -> Got {
+    async fn take(&self, body: &str) -> TestResponse {
         self.send_body(M::POST, TAKE, body).await
     }
 
@@ -31,7 +31,7 @@ impl World {
     }
 }
 
-fn data(taken: &Got) -> Value {
+fn data(taken: &TestResponse) -> Value {
     assert_eq!(taken.status, 200, "{}", taken.text);
     taken.json()["item"]["data"].clone()
 }

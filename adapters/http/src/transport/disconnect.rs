@@ -24,7 +24,7 @@ const WRITE_BYTES_MAX: usize = 64 << 10;
 
 /// A connection that both hyper and the check for disconnected clients can read.
 #[derive(Clone)]
-pub(crate) struct Socket(Arc<Mutex<ReadAheadStream>>);
+pub(crate) struct SharedSocket(Arc<Mutex<ReadAheadStream>>);
 
 struct ReadAheadStream {
     stream: TokioIo<Stream>,
@@ -32,7 +32,7 @@ struct ReadAheadStream {
     ahead: BytesMut,
 }
 
-impl Socket {
+impl SharedSocket {
     pub(crate) fn new(stream: Stream) -> Self {
         let stream = TokioIo::new(stream);
         let ahead = BytesMut::new();
@@ -69,7 +69,7 @@ impl ReadAheadStream {
     }
 }
 
-impl Read for Socket {
+impl Read for SharedSocket {
     fn poll_read(
         self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -85,7 +85,7 @@ impl Read for Socket {
     }
 }
 
-impl Write for Socket {
+impl Write for SharedSocket {
     fn poll_write(
         self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -125,9 +125,9 @@ impl Write for Socket {
 
 /// A counter for requests on one connection.
 #[derive(Clone)]
-pub(crate) struct Count(watch::Sender<usize>);
+pub(crate) struct RequestCounter(watch::Sender<usize>);
 
-impl Count {
+impl RequestCounter {
     /// A counter at zero, and the receiver of its values.
     pub(crate) fn new() -> (Self, watch::Receiver<usize>) {
         let (count, counted) = watch::channel(0);
@@ -142,7 +142,7 @@ impl Count {
 }
 
 /// Counts as one until it is dropped.
-pub(crate) struct CountGuard(Count);
+pub(crate) struct CountGuard(RequestCounter);
 
 impl Drop for CountGuard {
     fn drop(&mut self) {

@@ -10,10 +10,10 @@ use tenure_rt::{clock, lock};
 
 /// The open requests of one connection.
 #[derive(Default)]
-pub(crate) struct OpenRequests(Arc<Mutex<Activity>>);
+pub(crate) struct OpenRequests(Arc<Mutex<ConnectionActivity>>);
 
 #[derive(Clone, Copy, Default)]
-struct Activity {
+struct ConnectionActivity {
     open: usize,
     /// When a request last ended, or a part of an answer was sent.
     last_at: Option<HostTime>,
@@ -21,7 +21,7 @@ struct Activity {
 
 /// Counts as an open request until it ends or is dropped.
 pub(crate) struct OpenRequest {
-    activity: Arc<Mutex<Activity>>,
+    activity: Arc<Mutex<ConnectionActivity>>,
     is_open: bool,
 }
 
@@ -33,7 +33,7 @@ impl OpenRequests {
     }
 
     pub(crate) fn has_had_any(&self) -> bool {
-        let Activity { open, last_at } = *lock(&self.0);
+        let ConnectionActivity { open, last_at } = *lock(&self.0);
         open > 0 || last_at.is_some()
     }
 
@@ -42,7 +42,7 @@ impl OpenRequests {
         let mut since = clock::now();
         loop {
             clock::sleep_until(since.plus(timeout)).await;
-            let Activity { open, last_at } = *lock(&self.0);
+            let ConnectionActivity { open, last_at } = *lock(&self.0);
             since = match last_at {
                 _ if open > 0 => clock::now(),
                 Some(end) if end > since => end,

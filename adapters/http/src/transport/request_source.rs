@@ -1,16 +1,16 @@
 //! What a request has from its connection.
 
-use crate::transport::disconnect::{Count, CountGuard};
+use crate::transport::disconnect::{CountGuard, RequestCounter};
 use crate::transport::page_limit::PagePermit;
 use std::net::IpAddr;
-use tenure_rt::tls::{PeerIdentity, User};
+use tenure_rt::tls::{AuthenticatedUser, PeerIdentity};
 
 /// Where a request comes from. The default stands for this process.
 #[derive(Default)]
 pub(crate) struct Source {
     identity: Option<PeerIdentity>,
     address: Option<IpAddr>,
-    waiting: Option<Count>,
+    waiting: Option<RequestCounter>,
     page_permit: Option<PagePermit>,
 }
 
@@ -25,7 +25,7 @@ impl Source {
     }
 
     /// The same for a connection that counts the requests that wait for a lock.
-    pub(crate) fn counting(self, waiting: Option<Count>) -> Self {
+    pub(crate) fn counting(self, waiting: Option<RequestCounter>) -> Self {
         Self { waiting, ..self }
     }
 
@@ -42,8 +42,9 @@ impl Source {
     }
 
     /// The identity that the connection proved.
-    pub(crate) fn user(&self) -> User {
-        self.identity().map_or(User::Local, PeerIdentity::user)
+    pub(crate) fn user(&self) -> AuthenticatedUser {
+        self.identity()
+            .map_or(AuthenticatedUser::Local, PeerIdentity::user)
     }
 
     /// The address of the client.
@@ -53,7 +54,7 @@ impl Source {
 
     /// Counts the request as one that waits for a lock, until the result is dropped.
     pub(crate) fn waits(&self) -> Option<CountGuard> {
-        self.waiting.as_ref().map(Count::one_more)
+        self.waiting.as_ref().map(RequestCounter::one_more)
     }
 
     /// The place of the request among the lists of its connection, if those are limited.

@@ -1,4 +1,4 @@
-use super::Longer;
+use super::SuspendAwareClock;
 use std::time::Duration;
 use tenure_core::base::time::HostTime;
 
@@ -10,7 +10,7 @@ const fn seconds(seconds: u64) -> Duration {
 
 /// Two clocks, and the time that started with them.
 struct Clocks {
-    longer: Longer,
+    longer: SuspendAwareClock,
     boot: HostTime,
     wall: Duration,
     begun: HostTime,
@@ -20,7 +20,7 @@ impl Clocks {
     fn new() -> Self {
         let (boot, wall) = (HostTime::ZERO.plus(seconds(100)), seconds(50 * HOUR));
         Self {
-            longer: Longer::begin(boot, wall),
+            longer: SuspendAwareClock::begin(boot, wall),
             boot,
             wall,
             begun: boot,

@@ -1,6 +1,6 @@
 //! The main thread and the standby thread, which take turns in one runtime.
 
-use super::{Call, NEXT_CALL};
+use super::{BlockingCall, NEXT_CALL};
 use crate::lock;
 use std::future::poll_fn;
 use std::io;
@@ -19,15 +19,15 @@ const IDLE_LOOKS_MAX: u32 = 400;
 
 type PollMain<'f> = &'f mut (dyn FnMut(&mut Context<'_>) -> Poll<()> + Send);
 
-struct Shared<'f> {
+struct StandbyState<'f> {
     runtime: Runtime,
     /// Locked by the thread that is in the runtime.
     main: Mutex<PollMain<'f>>,
-    calls: Mutex<Calls>,
+    calls: Mutex<CallState>,
 }
 
 #[derive(Default)]
-struct Calls {
+struct CallState {
     begun: u64,
     ended: u64,
     /// Makes the standby thread leave the runtime.
@@ -37,7 +37,7 @@ struct Calls {
 }
 
 /// Ends the standby thread, also after a panic.
-struct StandbyGuard<'s>(&'s Mutex<Calls>, Thread);
+struct StandbyGuard<'s>(&'s Mutex<CallState>, Thread);
 
 impl Drop for StandbyGuard<'_> {
     fn drop(&mut self) {
@@ -48,7 +48,7 @@ impl Drop for StandbyGuard<'_> {
     }
 }
 
-impl Calls {
+impl CallState {
     fn end(&mut self) {
         self.ended = self.begun;
         if let Some(waker) = self.waker.take() {
@@ -59,7 +59,7 @@ impl Calls {
 
 /// Polls `main` until it is ready. It may be polled again after that.
 pub(super) fn run(main: PollMain<'_>) -> io::Result<()> {
-    let shared = Shared {
+    let shared = StandbyState {
         runtime: crate::start::runtime()?,
         main: Mutex::new(main),
         calls: Mutex::default(),
@@ -79,9 +79,9 @@ pub(super) fn run(main: PollMain<'_>) -> io::Result<()> {
     })
 }
 
-impl Shared<'_> {
+impl StandbyState<'_> {
     /// Runs the runtime on the main thread. Returns `None` when the main future has ended.
-    fn run_until_call(&self) -> Option<Call> {
+    fn run_until_call(&self) -> Option<BlockingCall> {
         let main = self.main.lock();
         let mut main = main.expect("the main future does not panic on the standby thread");
         self.runtime.block_on(poll_fn(|context| {

@@ -22,7 +22,7 @@ use std::str::FromStr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tenure_core::base::token::from_hex;
-use tenure_core::node::{Second, Secrets};
+use tenure_core::node::{SecondKeyRole, Secrets};
 use time::OffsetDateTime;
 
 /// The validity of a certificate. Browsers refuse certificates that are valid for more than a few
@@ -146,7 +146,7 @@ impl Authority {
         // Only the old authority signs the new one. A certificate for the old one would let an owner
         // of the old key authenticate to servers and clients that know only the new one, until that
         // certificate expires.
-        let old = other.filter(|_| secrets.second() == Some(Second::Old));
+        let old = other.filter(|_| secrets.second() == Some(SecondKeyRole::Old));
         let known = old.as_ref().unwrap_or(&first);
         let (oldest, oldest_pem) = (known.id, known.certificate.pem());
         let pem = first.certificate.pem();
@@ -254,10 +254,10 @@ pub(super) fn alternatives(first: &str, hosts: &[String]) -> Result<Vec<SanType>
 /// The authorities of the cluster that this process belongs to. They change when the token key is
 /// rotated. All clones share the change.
 #[derive(Clone, Debug)]
-pub struct Authorities(watch::Sender<Current>);
+pub struct Authorities(watch::Sender<VersionedAuthority>);
 
 /// The authority in use, and how often it was replaced.
-type Current = (Arc<Authority>, u64);
+type VersionedAuthority = (Arc<Authority>, u64);
 
 impl Authorities {
     /// The authorities of the cluster with these secrets.
@@ -318,7 +318,7 @@ impl Authorities {
         self.0.subscribe()
     }
 
-    fn now(&self) -> Current {
+    fn now(&self) -> VersionedAuthority {
         self.0.borrow().clone()
     }
 }
@@ -329,11 +329,11 @@ pub(super) struct RenewingCertificate {
     pub(super) authorities: Authorities,
     role: CertificateRole,
     hosts: Vec<String>,
-    newest: Mutex<Newest>,
+    newest: Mutex<IssuedCertificate>,
 }
 
 #[derive(Debug)]
-struct Newest {
+struct IssuedCertificate {
     made: Duration,
     /// The version of the authorities that issued it.
     by: u64,
@@ -347,7 +347,7 @@ impl RenewingCertificate {
         hosts: Vec<String>,
     ) -> Result<Self, IssueError> {
         let (made, (authority, by)) = (clock::since_1970(), authorities.now());
-        let first = Newest {
+        let first = IssuedCertificate {
             made,
             by,
             pair: Arc::new(authority.issue(role, &hosts, made)?),
@@ -374,7 +374,7 @@ impl RenewingCertificate {
             match authority.issue(self.role, &self.hosts, made) {
                 Ok(pair) => {
                     let pair = Arc::new(pair);
-                    *newest = Newest { made, by, pair };
+                    *newest = IssuedCertificate { made, by, pair };
                 }
                 Err(error) => tracing::error!(%error, "the previous certificate stays in use"),
             }

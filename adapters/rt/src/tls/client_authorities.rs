@@ -3,8 +3,8 @@
 //! A certificate is revoked if any list of its issuer names it. `webpki` cannot check that: it uses
 //! the first list with the issuer's name, whichever key signed it, and checks no trust anchor.
 
-use super::x509::{Certificate, Signed};
-use super::{GivenError, algorithms, pem};
+use super::x509::{Certificate, SignedDer};
+use super::{CertError, algorithms, pem};
 use rustls::pki_types::{CertificateDer, SubjectPublicKeyInfoDer, TrustAnchor, UnixTime};
 use std::time::Duration;
 use webpki::{
@@ -25,16 +25,16 @@ pub(super) struct ClientAuthorities {
 #[derive(Debug)]
 struct RevocationList {
     list: CertRevocationList<'static>,
-    signed: Signed,
+    signed: SignedDer,
     /// The key of the anchor that signed it. Without one, it counts for every issuer of its name.
     signer: Option<PublicKey>,
 }
 
 impl RevocationList {
     /// Parses the list with this `number` in its file.
-    fn parse(der: &[u8], number: usize, anchors: &[Certificate]) -> Result<Self, GivenError> {
-        let refused = |why| GivenError::List { number, why };
-        let signed = Signed::parse(der).ok_or(refused("is damaged"))?;
+    fn parse(der: &[u8], number: usize, anchors: &[Certificate]) -> Result<Self, CertError> {
+        let refused = |why| CertError::List { number, why };
+        let signed = SignedDer::parse(der).ok_or(refused("is damaged"))?;
         if signed.is_list_of_version_1() {
             let why = "has version 1: make one of version 2, with OpenSSL by setting `crlnumber`";
             return Err(refused(why));
@@ -72,20 +72,20 @@ impl RevocationList {
 
 impl ClientAuthorities {
     /// Parses two PEM files, which may be empty. Lists count in both.
-    pub(super) fn parse(authorities: &[u8], revoked: &[u8]) -> Result<Self, GivenError> {
+    pub(super) fn parse(authorities: &[u8], revoked: &[u8]) -> Result<Self, CertError> {
         let (certificates, lists) = (pem::certificates(authorities)?, pem::lists(revoked)?);
         if certificates.is_empty() && !authorities.is_empty() {
-            return Err(GivenError::NoCertificate);
+            return Err(CertError::NoCertificate);
         }
         if lists.is_empty() && !revoked.is_empty() {
-            return Err(GivenError::NoList);
+            return Err(CertError::NoList);
         }
         if !pem::certificates(revoked)?.is_empty() {
-            return Err(GivenError::CertificateAmongLists);
+            return Err(CertError::CertificateAmongLists);
         }
         let (mut anchors, mut parsed) = (Vec::new(), Vec::new());
         for (number, der) in (1..).zip(&certificates) {
-            let refused = |error| GivenError::of_certificate(number, &error);
+            let refused = |error| CertError::of_certificate(number, &error);
             anchors.push(anchor_from_trusted_cert(der).map_err(refused)?.to_owned());
             parsed.push(Certificate::parse(der).ok_or_else(|| refused(Error::BadDer))?);
         }

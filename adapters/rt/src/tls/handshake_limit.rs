@@ -10,31 +10,31 @@ use std::collections::VecDeque;
 use std::sync::Mutex;
 
 /// A semaphore whose permits go to the newest waiter.
-pub(super) struct LifoSemaphore(Mutex<TurnQueue>);
+pub(super) struct LifoSemaphore(Mutex<WaiterStack>);
 
-struct TurnQueue {
+struct WaiterStack {
     free: usize,
     /// The oldest first.
-    waiting: VecDeque<oneshot::Sender<Turn>>,
+    waiting: VecDeque<oneshot::Sender<LifoPermit>>,
 }
 
 /// A permit. Dropping it passes it on.
-pub(super) struct Turn(Option<&'static LifoSemaphore>);
+pub(super) struct LifoPermit(Option<&'static LifoSemaphore>);
 
 impl LifoSemaphore {
     pub(super) const fn new(free: usize) -> Self {
         let waiting = VecDeque::new();
-        Self(Mutex::new(TurnQueue { free, waiting }))
+        Self(Mutex::new(WaiterStack { free, waiting }))
     }
 
     /// Waits for a permit. The future may be dropped at any time.
-    pub(super) async fn take(&'static self) -> Turn {
+    pub(super) async fn take(&'static self) -> LifoPermit {
         let (give, given) = oneshot::channel();
         {
             let mut state = lock(&self.0);
             if state.free > 0 {
                 state.free -= 1;
-                return Turn(Some(self));
+                return LifoPermit(Some(self));
             }
             // The oldest waiters time out first. Under a lasting flood no permit reaches them.
             while state.waiting.front().is_some_and(|it| it.is_closed()) {
@@ -48,7 +48,7 @@ impl LifoSemaphore {
     }
 
     /// The newest waiter. If there is none, a permit becomes free.
-    fn next(&self) -> Option<oneshot::Sender<Turn>> {
+    fn next(&self) -> Option<oneshot::Sender<LifoPermit>> {
         let mut state = lock(&self.0);
         let next = state.waiting.pop_back();
         state.free += usize::from(next.is_none());
@@ -56,7 +56,7 @@ impl LifoSemaphore {
     }
 }
 
-impl Drop for Turn {
+impl Drop for LifoPermit {
     fn drop(&mut self) {
         while let Some(next) = self.0.and_then(LifoSemaphore::next) {
             match next.send(Self(self.0)) {
@@ -70,11 +70,11 @@ impl Drop for Turn {
 
 #[cfg(test)]
 mod tests {
-    use super::{LifoSemaphore, Turn, lock};
+    use super::{LifoPermit, LifoSemaphore, lock};
     use std::pin::Pin;
     use std::task::{Context, Poll, Waker};
 
-    fn poll(waiter: &mut Pin<Box<impl Future<Output = Turn>>>) -> Poll<Turn> {
+    fn poll(waiter: &mut Pin<Box<impl Future<Output = LifoPermit>>>) -> Poll<LifoPermit> {
         waiter
             .as_mut()
             .poll(&mut Context::from_waker(Waker::noop()))

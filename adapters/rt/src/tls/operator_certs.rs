@@ -19,7 +19,7 @@ const RENEWED_BEFORE: Duration = Duration::from_hours(30 * 24);
 
 /// Why a file cannot be used.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
-pub enum GivenError {
+pub enum CertError {
     /// The file contains no certificate in PEM.
     #[error("it contains no certificate")]
     NoCertificate,
@@ -61,7 +61,7 @@ pub enum GivenError {
     },
 }
 
-impl GivenError {
+impl CertError {
     pub(super) const fn of_certificate(number: usize, error: &webpki::Error) -> Self {
         let why = why_unreadable(error);
         Self::Certificate { number, why }
@@ -83,10 +83,10 @@ const fn why_unreadable(error: &webpki::Error) -> &'static str {
 
 /// All certificates and further host names that the operator provides. Each port has a clone.
 #[derive(Clone, Debug, Default)]
-pub struct Given(watch::Sender<GivenCertificates>);
+pub struct OperatorCerts(watch::Sender<OperatorCertsState>);
 
 #[derive(Debug, Default)]
-struct GivenCertificates {
+struct OperatorCertsState {
     names: Vec<String>,
     pair: Option<Arc<CertifiedKey>>,
     /// When each certificate of the pair's chain begins and ends, since 1970.
@@ -96,7 +96,7 @@ struct GivenCertificates {
     version: u64,
 }
 
-impl Given {
+impl OperatorCerts {
     /// Begins without certificates. Clients reach the server by these `names` too, besides the hosts
     /// of its own addresses.
     pub fn with_names(names: Vec<String>) -> Self {
@@ -116,11 +116,11 @@ impl Given {
     /// # Errors
     ///
     /// The files are invalid, or do not match. The previous pair stays in use.
-    pub fn serve(&self, certificate: &[u8], key: &[u8]) -> Result<(), GivenError> {
+    pub fn serve(&self, certificate: &[u8], key: &[u8]) -> Result<(), CertError> {
         let pair = Arc::new(pair(certificate, key)?);
         let validity = |(number, der): (usize, &CertificateDer<'_>)| {
             let validity = Certificate::parse(der).and_then(|parsed| parsed.validity());
-            validity.ok_or(GivenError::of_certificate(number, &webpki::Error::BadDer))
+            validity.ok_or(CertError::of_certificate(number, &webpki::Error::BadDer))
         };
         let validities = (1..).zip(&pair.cert).map(validity);
         let validities = validities.collect::<Result<_, _>>()?;
@@ -136,7 +136,7 @@ impl Given {
     /// # Errors
     ///
     /// A file has a part that cannot be used. The previous files stay in use.
-    pub fn believe(&self, authorities: &[u8], revoked: &[u8]) -> Result<(), GivenError> {
+    pub fn believe(&self, authorities: &[u8], revoked: &[u8]) -> Result<(), CertError> {
         let authorities = ClientAuthorities::parse(authorities, revoked)?;
         self.0.send_modify(|known| {
             known.authorities = authorities;
@@ -215,14 +215,14 @@ impl Given {
 }
 
 /// Parses a certificate and its key, both PEM.
-pub(super) fn pair(certificate: &[u8], key: &[u8]) -> Result<CertifiedKey, GivenError> {
+pub(super) fn pair(certificate: &[u8], key: &[u8]) -> Result<CertifiedKey, CertError> {
     let chain = pem::certificates(certificate)?;
-    let leaf = chain.first().ok_or(GivenError::NoCertificate)?;
-    EndEntityCert::try_from(leaf).map_err(|error| GivenError::of_certificate(1, &error))?;
+    let leaf = chain.first().ok_or(CertError::NoCertificate)?;
+    EndEntityCert::try_from(leaf).map_err(|error| CertError::of_certificate(1, &error))?;
     let key = PrivateKeyDer::from_pem_slice(pem::normalized(key).as_bytes());
-    let key = any_supported_type(&key.map_err(|_| GivenError::NoKey)?);
-    let pair = CertifiedKey::new(chain, key.map_err(|_| GivenError::NoKey)?);
-    pair.keys_match().map_err(|_| GivenError::NoPair)?;
+    let key = any_supported_type(&key.map_err(|_| CertError::NoKey)?);
+    let pair = CertifiedKey::new(chain, key.map_err(|_| CertError::NoKey)?);
+    pair.keys_match().map_err(|_| CertError::NoPair)?;
     Ok(pair)
 }
 

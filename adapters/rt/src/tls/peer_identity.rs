@@ -1,9 +1,9 @@
 //! The identity of the other end of a connection.
 
 use super::authority::Authorities;
-use super::operator_certs::Given;
+use super::operator_certs::OperatorCerts;
 use super::pinned_clients::hash_of;
-use super::verifier::{Believed, CertificateRole, role_of};
+use super::verifier::{CertificateRole, TrustedAuthorities, role_of};
 use crate::{lock, select};
 use rustls::pki_types::CertificateDer;
 use std::collections::BTreeSet;
@@ -13,7 +13,7 @@ use tenure_core::config::{KeyHash, Principal, check_user};
 
 /// The identity that a client has proved.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum User {
+pub enum AuthenticatedUser {
     /// A program on this machine, at a port without TLS. It may do everything.
     Local,
     /// A client that proved nothing.
@@ -31,7 +31,7 @@ pub enum User {
     Refused(Arc<str>),
 }
 
-impl User {
+impl AuthenticatedUser {
     /// The corresponding identity for the node.
     pub const fn principal(&self) -> Principal {
         match self {
@@ -52,14 +52,14 @@ pub struct PeerIdentity(Arc<CallerCredential>);
 
 #[derive(Debug)]
 enum CallerCredential {
-    Always(User),
+    Always(AuthenticatedUser),
     Certificate {
         chain: Vec<CertificateDer<'static>>,
         /// The time of the handshake, since 1970.
         at: Duration,
         checker: CertificateChecker,
         /// The last result, and the versions of `checker` for which it is true.
-        last: Mutex<([u64; 2], User)>,
+        last: Mutex<([u64; 2], AuthenticatedUser)>,
     },
 }
 
@@ -67,7 +67,7 @@ enum CallerCredential {
 #[derive(Clone, Debug)]
 pub(super) struct CertificateChecker {
     pub(super) authorities: Authorities,
-    pub(super) given: Given,
+    pub(super) given: OperatorCerts,
 }
 
 impl CertificateChecker {
@@ -78,16 +78,16 @@ impl CertificateChecker {
     /// The identity that a certificate proved `at` this time. Later only its authority and its
     /// revocation are checked again. Otherwise a client with short-lived certificates would lose its
     /// locks with the next change of either.
-    fn user(&self, chain: &[CertificateDer<'_>], at: Duration) -> User {
+    fn user(&self, chain: &[CertificateDer<'_>], at: Duration) -> AuthenticatedUser {
         if let Some(hash) = chain.first().and_then(hash_of) {
-            return User::Enrolled(hash);
+            return AuthenticatedUser::Enrolled(hash);
         }
-        match role_of(&Believed::Own(self.authorities.clone()), chain) {
-            Some(CertificateRole::Root) => User::Root,
-            Some(CertificateRole::Server) => User::Server,
+        match role_of(&TrustedAuthorities::Own(self.authorities.clone()), chain) {
+            Some(CertificateRole::Root) => AuthenticatedUser::Root,
+            Some(CertificateRole::Server) => AuthenticatedUser::Server,
             None => match self.given.name(chain, at).and_then(|name| keep(&name)) {
-                Ok(name) => User::Certified(name),
-                Err(why) => User::Refused(why.into()),
+                Ok(name) => AuthenticatedUser::Certified(name),
+                Err(why) => AuthenticatedUser::Refused(why.into()),
             },
         }
     }
@@ -95,7 +95,7 @@ impl CertificateChecker {
 
 impl PeerIdentity {
     /// An identity that never changes.
-    pub(crate) fn always(user: User) -> Self {
+    pub(crate) fn always(user: AuthenticatedUser) -> Self {
         Self(Arc::new(CallerCredential::Always(user)))
     }
 
@@ -106,7 +106,7 @@ impl PeerIdentity {
         checker: &CertificateChecker,
     ) -> Self {
         let Some(chain) = chain else {
-            return Self::always(User::Anonymous);
+            return Self::always(AuthenticatedUser::Anonymous);
         };
         Self(Arc::new(CallerCredential::Certificate {
             last: Mutex::new((checker.versions(), checker.user(chain, at))),
@@ -117,7 +117,7 @@ impl PeerIdentity {
     }
 
     /// The current identity.
-    pub fn user(&self) -> User {
+    pub fn user(&self) -> AuthenticatedUser {
         match &*self.0 {
             CallerCredential::Always(user) => user.clone(),
             CallerCredential::Certificate {
@@ -138,7 +138,7 @@ impl PeerIdentity {
 
     /// Waits until the identity differs from `user`, because its certificate has become valid or
     /// invalid.
-    pub async fn changes_from(&self, user: &User) {
+    pub async fn changes_from(&self, user: &AuthenticatedUser) {
         let CallerCredential::Certificate { checker, .. } = &*self.0 else {
             return std::future::pending().await;
         };

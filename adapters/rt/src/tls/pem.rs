@@ -3,15 +3,15 @@
 //! The library skips each block that does not begin at the start of a line, and each one with an
 //! unknown label. So the blocks that it finds are compared with the labels in the file.
 
-use super::GivenError;
+use super::CertError;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, CertificateRevocationListDer};
 
-pub(super) fn certificates(file: &[u8]) -> Result<Vec<CertificateDer<'static>>, GivenError> {
+pub(super) fn certificates(file: &[u8]) -> Result<Vec<CertificateDer<'static>>, CertError> {
     blocks(file, "CERTIFICATE--")
 }
 
-pub(super) fn lists(file: &[u8]) -> Result<Vec<CertificateRevocationListDer<'static>>, GivenError> {
+pub(super) fn lists(file: &[u8]) -> Result<Vec<CertificateRevocationListDer<'static>>, CertError> {
     blocks(file, "CRL--")
 }
 
@@ -23,10 +23,10 @@ pub(super) fn normalized(file: &[u8]) -> String {
 }
 
 /// The blocks whose first and last lines have `label_end`.
-fn blocks<T: PemObject>(file: &[u8], label_end: &str) -> Result<Vec<T>, GivenError> {
+fn blocks<T: PemObject>(file: &[u8], label_end: &str) -> Result<Vec<T>, CertError> {
     let text = normalized(file);
     let found: Result<Vec<T>, _> = T::pem_slice_iter(text.as_bytes()).collect();
     let labels = text.matches(label_end).count();
     let all = found.ok().filter(|found| 2 * found.len() == labels);
-    all.ok_or(GivenError::DamagedBlock)
+    all.ok_or(CertError::DamagedBlock)
 }

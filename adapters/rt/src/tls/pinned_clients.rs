@@ -16,14 +16,14 @@ use webpki::EndEntityCert;
 const SUFFIX: &str = ".user.tenure.internal";
 
 /// A new certificate of a user.
-pub struct Enrolled {
+pub struct PinnedCertificate {
     /// The certificate and its private key, as PEM.
     pub pem: String,
     /// What the shared configuration stores.
     pub hash: KeyHash,
 }
 
-impl Enrolled {
+impl PinnedCertificate {
     /// Creates a certificate for a user of the cluster whose authority has this ID.
     ///
     /// # Errors

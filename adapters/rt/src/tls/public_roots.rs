@@ -2,20 +2,20 @@
 //! by their chain, their dates and the name of the host.
 
 use super::pem::certificates;
-use super::{Connector, GivenError, provider};
+use super::{CertError, Connector, provider};
 use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, RootCertStore, version};
 use std::sync::Arc;
 
 /// Why no connection to a host can be made.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
-pub enum OutsideError {
+pub enum ExternalTlsError {
     /// No certificate can name the host.
     #[error("no certificate can name this host")]
     Host,
     /// The file of the authorities is invalid.
     #[error(transparent)]
-    Authorities(#[from] GivenError),
+    Authorities(#[from] CertError),
 }
 
 impl Connector {
@@ -24,14 +24,14 @@ impl Connector {
     ///
     /// # Errors
     ///
-    /// See [`OutsideError`].
-    pub fn to_host(host: &str, authorities: &[u8]) -> Result<Self, OutsideError> {
+    /// See [`ExternalTlsError`].
+    pub fn to_host(host: &str, authorities: &[u8]) -> Result<Self, ExternalTlsError> {
         let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned());
-        let name = name.map_err(|_| OutsideError::Host)?;
+        let name = name.map_err(|_| ExternalTlsError::Host)?;
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(certificates(authorities)?);
         if roots.is_empty() {
-            return Err(GivenError::NoCertificate.into());
+            return Err(CertError::NoCertificate.into());
         }
         let config = ClientConfig::builder_with_provider(Arc::clone(provider()))
             .with_protocol_versions(&[&version::TLS13])

@@ -2,7 +2,7 @@
 
 use super::peer_identity::CertificateChecker;
 use super::verifier::CertificateRole;
-use super::{Connector, PeerIdentity, Port, TlsAcceptor, User, failed};
+use super::{AuthenticatedUser, Connector, PeerIdentity, Port, TlsAcceptor, failed};
 use crate::clock;
 use rustls::pki_types::ServerName;
 use rustls::{ClientConnection, Connection, Error, InvalidMessage, ServerConnection};
@@ -59,7 +59,7 @@ impl TlsStream {
         let session = greet(socket, tls.into(), (None, HandshakeClass::Others)).await?;
         let server = match &with.checker {
             Some(checker) => session.other_end(checker, HandshakeClass::Others).await?,
-            None => PeerIdentity::always(User::Server),
+            None => PeerIdentity::always(AuthenticatedUser::Server),
         };
         Ok((session, server))
     }
@@ -268,7 +268,7 @@ fn poll_send(
     context: &mut Context<'_>,
 ) -> Poll<io::Result<()>> {
     while tls.wants_write() {
-        let written = tls.write_tls(&mut Bridge { socket, context });
+        let written = tls.write_tls(&mut SyncIoAdapter { socket, context });
         if ready!(polled(written))? == 0 {
             return Poll::Ready(Err(io::ErrorKind::WriteZero.into()));
         }
@@ -282,12 +282,12 @@ fn poll_receive(
     tls: &mut Connection,
     context: &mut Context<'_>,
 ) -> Poll<io::Result<usize>> {
-    polled(tls.read_tls(&mut Bridge { socket, context }))
+    polled(tls.read_tls(&mut SyncIoAdapter { socket, context }))
 }
 
 /// Adapts a socket for a library that supports only blocking ones. It never blocks, and wakes the
 /// task later.
-struct Bridge<'s, 'c, 'w> {
+struct SyncIoAdapter<'s, 'c, 'w> {
     socket: &'s mut TcpStream,
     context: &'c mut Context<'w>,
 }
@@ -307,7 +307,7 @@ fn unpolled<T>(done: Poll<io::Result<T>>) -> io::Result<T> {
     }
 }
 
-impl io::Read for Bridge<'_, '_, '_> {
+impl io::Read for SyncIoAdapter<'_, '_, '_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let mut buffer = ReadBuf::new(buffer);
         let read = Pin::new(&mut *self.socket).poll_read(self.context, &mut buffer);
@@ -315,7 +315,7 @@ impl io::Read for Bridge<'_, '_, '_> {
     }
 }
 
-impl io::Write for Bridge<'_, '_, '_> {
+impl io::Write for SyncIoAdapter<'_, '_, '_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         unpolled(Pin::new(&mut *self.socket).poll_write(self.context, bytes))
     }

@@ -1,6 +1,9 @@
 //! Handshakes over real sockets.
 
-use super::{Authorities, AuthorityId, Connector, Given, OwnCertificate, Port, TlsAcceptor, User};
+use super::{
+    AuthenticatedUser, Authorities, AuthorityId, Connector, LocalCertificate, OperatorCerts, Port,
+    TlsAcceptor,
+};
 use crate::net::{Dialer, Listener, OnLoopback, Stream};
 use crate::{block_on, spawn};
 use bytes::BytesMut;
@@ -20,13 +23,13 @@ fn authority(byte: u8) -> Authorities {
 
 /// A listener of a server with this authority.
 async fn listen(authority: &Authorities, port: Port) -> Listener {
-    listen_with(authority, &Given::default(), port).await
+    listen_with(authority, &OperatorCerts::default(), port).await
 }
 
 /// A listener of a server with certificates that an operator provided.
-async fn listen_with(authority: &Authorities, given: &Given, port: Port) -> Listener {
+async fn listen_with(authority: &Authorities, given: &OperatorCerts, port: Port) -> Listener {
     let hosts = vec!["db1.example".to_owned(), "127.0.0.1".to_owned()];
-    let server = OwnCertificate::server(authority, hosts).expect("the names are good");
+    let server = LocalCertificate::server(authority, hosts).expect("the names are good");
     let any = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
     let listener = Listener::bind(any).await.expect("a port is free");
     listener.with_tls(Some(TlsAcceptor::new(&server, given, port)))
@@ -69,11 +72,14 @@ fn each_caller_is_known_by_its_certificate() {
     let callers = |authority: &Authorities| {
         [
             (
-                OwnCertificate::server(authority, Vec::new()).ok(),
-                User::Server,
+                LocalCertificate::server(authority, Vec::new()).ok(),
+                AuthenticatedUser::Server,
             ),
-            (OwnCertificate::root(authority).ok(), User::Root),
-            (None, User::Anonymous),
+            (
+                LocalCertificate::root(authority).ok(),
+                AuthenticatedUser::Root,
+            ),
+            (None, AuthenticatedUser::Anonymous),
         ]
     };
     block_on(async {
@@ -82,7 +88,7 @@ fn each_caller_is_known_by_its_certificate() {
             for (me, user) in callers(&ours) {
                 let dialer = Dialer::with(Connector::new(ours.id(), me.as_ref()), OnLoopback::Tls);
                 let (taken, dialed) = meet(listen(&ours, port).await, dialer).await;
-                if port == Port::Peers && user != User::Server {
+                if port == Port::Peers && user != AuthenticatedUser::Server {
                     assert!(taken.is_err(), "{user:?} is no peer");
                     continue;
                 }
@@ -104,12 +110,12 @@ fn each_caller_is_known_by_its_certificate() {
 fn a_certificate_of_another_cluster_proves_nothing() {
     block_on(async {
         let (ours, theirs) = (authority(1), authority(2));
-        let root = OwnCertificate::root(&theirs).ok();
+        let root = LocalCertificate::root(&theirs).ok();
         let dialer = Dialer::with(Connector::new(ours.id(), root.as_ref()), OnLoopback::Tls);
         let (taken, _) = meet(listen(&ours, Port::Clients).await, dialer).await;
         let user = taken.expect("it may authenticate later").caller().user();
-        assert!(matches!(user, User::Refused(_)), "{user:?}");
-        let server = OwnCertificate::server(&theirs, Vec::new()).ok();
+        assert!(matches!(user, AuthenticatedUser::Refused(_)), "{user:?}");
+        let server = LocalCertificate::server(&theirs, Vec::new()).ok();
         let dialer = Dialer::with(Connector::new(ours.id(), server.as_ref()), OnLoopback::Tls);
         let (taken, _) = meet(listen(&ours, Port::Peers).await, dialer).await;
         assert!(taken.is_err());
@@ -135,10 +141,10 @@ fn an_operator_is_no_server() {
         let ours = authority(1);
         let any = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
         let listener = Listener::bind(any).await.expect("a port is free");
-        let root = OwnCertificate::root(&ours).expect("the key is good");
+        let root = LocalCertificate::root(&ours).expect("the key is good");
         let listener = listener.with_tls(Some(TlsAcceptor::new(
             &root,
-            &Given::default(),
+            &OperatorCerts::default(),
             Port::Clients,
         )));
         let (_, dialed) = meet(

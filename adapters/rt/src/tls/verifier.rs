@@ -33,14 +33,14 @@ impl CertificateRole {
 
 /// The authorities that are accepted.
 #[derive(Clone, Debug)]
-pub(super) enum Believed {
+pub(super) enum TrustedAuthorities {
     /// The one that an API key or an invitation names.
     Named(AuthorityId),
     /// Those of the cluster that this process belongs to.
     Own(Authorities),
 }
 
-impl Believed {
+impl TrustedAuthorities {
     fn has(&self, id: AuthorityId) -> bool {
         match self {
             Self::Named(named) => *named == id,
@@ -52,7 +52,7 @@ impl Believed {
 /// The role that an accepted authority certifies for the owner of a certificate. None if none of
 /// them signed the certificate.
 pub(super) fn role_of(
-    believed: &Believed,
+    believed: &TrustedAuthorities,
     chain: &[CertificateDer<'_>],
 ) -> Option<CertificateRole> {
     let (chain, now) = (chain.split_first()?, UnixTime::now());
@@ -64,7 +64,7 @@ pub(super) fn role_of(
 /// Checks that an accepted authority signed this certificate, for this role and use. The new
 /// authority may stand between them, if the old one signed it.
 fn check(
-    believed: &Believed,
+    believed: &TrustedAuthorities,
     (leaf, others): (&CertificateDer<'_>, &[CertificateDer<'_>]),
     role: CertificateRole,
     usage: KeyUsage,
@@ -96,7 +96,7 @@ fn check(
 
 /// Accepts the servers of the cluster with these authorities, at any address.
 #[derive(Debug)]
-pub(super) struct ServerVerifier(pub(super) Believed);
+pub(super) struct ServerVerifier(pub(super) TrustedAuthorities);
 
 impl ServerCertVerifier for ServerVerifier {
     fn verify_server_cert(
@@ -136,7 +136,7 @@ impl ServerCertVerifier for ServerVerifier {
 
 /// Checks the certificate of a server of the cluster, for a handshake.
 fn check_server(
-    believed: &Believed,
+    believed: &TrustedAuthorities,
     chain: (&CertificateDer<'_>, &[CertificateDer<'_>]),
     usage: KeyUsage,
     now: UnixTime,
@@ -151,15 +151,15 @@ fn check_server(
 
 /// Asks clients for a certificate.
 #[derive(Debug)]
-pub(super) struct Clients {
-    pub(super) believed: Believed,
+pub(super) struct ClientVerifier {
+    pub(super) believed: TrustedAuthorities,
     /// Whether the port accepts only servers of the cluster. At other ports a certificate proves only
     /// that the client has its key. Whether it is valid is checked later, so that the error can say
     /// why not.
     pub(super) only_servers: bool,
 }
 
-impl ClientCertVerifier for Clients {
+impl ClientCertVerifier for ClientVerifier {
     fn client_auth_mandatory(&self) -> bool {
         self.only_servers
     }

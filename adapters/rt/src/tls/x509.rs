@@ -28,13 +28,13 @@ fn content(element: &[u8]) -> Option<Vec<u8>> {
 
 /// A certificate or a revocation list, with its signature.
 #[derive(Debug)]
-pub(super) struct Signed {
+pub(super) struct SignedDer {
     body: Vec<u8>,
     algorithm: Vec<u8>,
     signature: Vec<u8>,
 }
 
-impl Signed {
+impl SignedDer {
     pub(super) fn parse(der: &[u8]) -> Option<Self> {
         let [body, algorithm, signature] = elements(der)?.try_into().ok()?;
         let (signature, _) = parse_der(&signature, |reader| reader.read_bitvec_bytes()).ok()?;
@@ -66,7 +66,7 @@ impl Signed {
 
 /// A certificate of any version. Nothing in it is verified.
 pub(super) struct Certificate {
-    signed: Signed,
+    signed: SignedDer,
     serial: Vec<u8>,
     issuer: Vec<u8>,
     validity: Vec<u8>,
@@ -76,7 +76,7 @@ pub(super) struct Certificate {
 
 impl Certificate {
     pub(super) fn parse(der: &[u8]) -> Option<Self> {
-        let signed = Signed::parse(der)?;
+        let signed = SignedDer::parse(der)?;
         let fields = elements(&signed.body)?;
         let has_version = split(fields.first()?)?.0 == Tag::context(0);
         let [serial, _, issuer, validity, subject, key, ..] = &fields[usize::from(has_version)..]
@@ -113,7 +113,7 @@ impl Certificate {
     }
 
     /// Whether the owner of this certificate signed something that names this issuer.
-    pub(super) fn has_signed(&self, issuer: &[u8], signed: &Signed) -> bool {
+    pub(super) fn has_signed(&self, issuer: &[u8], signed: &SignedDer) -> bool {
         self.has_name(issuer) && signed.is_signed_by(&self.key)
     }
 

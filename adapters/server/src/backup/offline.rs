@@ -9,18 +9,18 @@ use std::io::{self, Seek as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
 use tenure_core::base::ids::{ClusterId, Seed, SnapshotId};
-use tenure_core::config::{Membership, Shared};
+use tenure_core::config::{Membership, SharedConfig};
 use tenure_core::entry::EntryKind;
 use tenure_core::machine::Machine;
-use tenure_core::replica::record::Recovered;
+use tenure_core::replica::record::RecoveredState;
 use tenure_core::wal::backup::{BackupHeader, HEADER_BYTES};
-use tenure_core::wal::snapshot::Encoder;
-use tenure_disk::{DiskError, Opening};
+use tenure_core::wal::snapshot::SnapshotEncoder;
+use tenure_disk::{DiskError, DiskOpener};
 use tenure_rt::clock;
 
 /// Why a data directory gives no backup.
 #[derive(Debug, thiserror::Error)]
-pub enum SurvivorError {
+pub enum OfflineBackupError {
     /// The directory has no state.
     #[error("{0} contains no server data")]
     Empty(PathBuf),
@@ -38,7 +38,7 @@ pub enum SurvivorError {
     Io(#[from] io::Error),
 }
 
-impl From<DiskError> for SurvivorError {
+impl From<DiskError> for OfflineBackupError {
     fn from(error: DiskError) -> Self {
         match error {
             DiskError::NotFormatted(dir) => Self::Empty(dir),
@@ -54,10 +54,10 @@ impl From<DiskError> for SurvivorError {
 ///
 /// # Errors
 ///
-/// See [`SurvivorError`].
-pub fn save_from(dir: &Path, to: &mut File) -> Result<Option<String>, SurvivorError> {
-    let empty = || SurvivorError::Empty(dir.to_owned());
-    let opening = Opening::begin_reading(dir)?;
+/// See [`OfflineBackupError`].
+pub fn save_from(dir: &Path, to: &mut File) -> Result<Option<String>, OfflineBackupError> {
+    let empty = || OfflineBackupError::Empty(dir.to_owned());
+    let opening = DiskOpener::begin_reading(dir)?;
     let has_log_end = open::check_has_log_end(dir, &opening);
     let superblock = opening.superblock().clone();
     let cluster = superblock.identity.cluster;
@@ -103,15 +103,15 @@ fn last_write(dir: &Path) -> Option<Duration> {
     times.max()?.duration_since(UNIX_EPOCH).ok()
 }
 
-fn genesis(dir: &Path, config: &[u8]) -> Result<Shared, SurvivorError> {
-    let invalid = |error| SurvivorError::Data(format!("{}: {error}", dir.display()));
-    Shared::parse(config).map_err(invalid)
+fn genesis(dir: &Path, config: &[u8]) -> Result<SharedConfig, OfflineBackupError> {
+    let invalid = |error| OfflineBackupError::Data(format!("{}: {error}", dir.display()));
+    SharedConfig::parse(config).map_err(invalid)
 }
 
 /// Applies the entries that the server accepted, as a new leader would. Returns how many of them are
 /// not known to be decided. The log records decisions only now and then, so most of those were
 /// answered, too.
-fn apply_accepted(machine: &mut Machine, recovered: &Recovered) -> u64 {
+fn apply_accepted(machine: &mut Machine, recovered: &RecoveredState) -> u64 {
     // An epoch began here when all of the one before was decided and durable (rule 29).
     let base = recovered.membership.as_ref().map(Membership::base);
     let mut undecided = 0;
@@ -133,7 +133,7 @@ fn apply_accepted(machine: &mut Machine, recovered: &Recovered) -> u64 {
 }
 
 fn write_snapshot(machine: &mut Machine, of: ClusterId, to: &mut File) -> io::Result<SnapshotId> {
-    let (mut encoder, header) = Encoder::begin(of, machine.applied());
+    let (mut encoder, header) = SnapshotEncoder::begin(of, machine.applied());
     to.write_all(&header)?;
     let mut progress = Progress::of_bytes("Saving the backup", None);
     let (id, _) = machine.write_snapshot(|_, chunk| {

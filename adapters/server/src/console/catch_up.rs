@@ -2,11 +2,11 @@
 //!
 //! A follower does not know how long the leader's log is, so this asks the other servers over HTTP.
 
-use crate::console::progress::{INTERVAL, Line};
+use crate::console::progress::{INTERVAL, ProgressLine};
 use prometheus::Registry;
 use std::time::Duration;
-use tenure_host::Published;
-use tenure_http::client::{Ask, ask_at};
+use tenure_host::PublishedConfig;
+use tenure_http::client::{HttpRequest, ask_at};
 use tenure_rt::clock;
 use tenure_rt::net::Dialer;
 
@@ -14,8 +14,8 @@ use tenure_rt::net::Dialer;
 const PATIENCE: Duration = Duration::from_secs(1);
 
 /// Runs until this server has applied all entries that the others had applied when it started.
-pub(crate) async fn show(config: Published, dialer: Dialer, registry: Registry) {
-    let Some(mut line) = Line::on_terminal() else {
+pub(crate) async fn show(config: PublishedConfig, dialer: Dialer, registry: Registry) {
+    let Some(mut line) = ProgressLine::on_terminal() else {
         return;
     };
     let goal = applied_by_others(&config, &dialer).await;
@@ -36,8 +36,8 @@ pub(crate) async fn show(config: Published, dialer: Dialer, registry: Registry) 
 }
 
 /// The last entry that another server has applied. Zero if none answers.
-async fn applied_by_others(config: &Published, dialer: &Dialer) -> u64 {
-    let (config, ask) = (config.now(), Ask::get("/v1/server"));
+async fn applied_by_others(config: &PublishedConfig, dialer: &Dialer) -> u64 {
+    let (config, ask) = (config.now(), HttpRequest::get("/v1/server"));
     let mut last = 0;
     for member in config.members().iter().filter(|it| it.node != config.me()) {
         let answer = clock::timeout(PATIENCE, ask_at(dialer, &member.http, &ask)).await;

@@ -13,12 +13,12 @@ pub(crate) const INTERVAL: Duration = Duration::from_millis(200);
 
 /// The line. It is erased when this is dropped.
 #[derive(Debug)]
-pub(crate) struct Line {
+pub(crate) struct ProgressLine {
     next_update: HostTime,
     is_shown: bool,
 }
 
-impl Line {
+impl ProgressLine {
     /// None if standard error is no terminal, or one that cannot erase a line.
     pub(crate) fn on_terminal() -> Option<Self> {
         let is_dumb = std::env::var_os("TERM").is_some_and(|term| term == "dumb");
@@ -44,7 +44,7 @@ impl Line {
     }
 }
 
-impl Drop for Line {
+impl Drop for ProgressLine {
     fn drop(&mut self) {
         if self.is_shown {
             StderrWriter.show_progress("");
@@ -55,7 +55,7 @@ impl Drop for Line {
 /// A line that counts bytes. It is erased when this is dropped.
 #[derive(Debug)]
 pub struct Progress {
-    line: Option<Line>,
+    line: Option<ProgressLine>,
     count: ByteCount,
 }
 
@@ -71,7 +71,7 @@ impl Progress {
     pub fn of_bytes(what: &'static str, total: Option<u64>) -> Self {
         let done = 0;
         Self {
-            line: Line::on_terminal(),
+            line: ProgressLine::on_terminal(),
             count: ByteCount { what, done, total },
         }
     }
@@ -96,7 +96,7 @@ impl fmt::Display for ByteCount {
 /// Shows `what` and the seconds that have passed, until `work` is done.
 pub async fn timed<T>(what: &str, work: impl Future<Output = T>) -> T {
     let (mut work, began) = (pin!(work), clock::now());
-    let Some(mut line) = Line::on_terminal() else {
+    let Some(mut line) = ProgressLine::on_terminal() else {
         return work.await;
     };
     loop {
@@ -110,7 +110,7 @@ pub async fn timed<T>(what: &str, work: impl Future<Output = T>) -> T {
 
 /// Shows `what` until `work` is done, which blocks its thread and cannot count its steps.
 pub(crate) fn during<T>(what: &str, work: impl FnOnce() -> T) -> T {
-    let mut line = Line::on_terminal();
+    let mut line = ProgressLine::on_terminal();
     if let Some(line) = &mut line {
         line.update(format!("{what} …"));
     }

@@ -25,7 +25,7 @@ pub(crate) static LEFT_OUT: LazyLock<IntCounter> = LazyLock::new(|| {
 });
 
 /// The queue of this process.
-static MESSAGES: OnceLock<Arc<Messages>> = OnceLock::new();
+static MESSAGES: OnceLock<Arc<StderrQueue>> = OnceLock::new();
 
 /// Returns to the start of the line on a terminal, and erases it.
 const ERASE: &[u8] = b"\r\x1b[K";
@@ -39,7 +39,7 @@ static SHOWS_PROGRESS: AtomicBool = AtomicBool::new(false);
 ///
 /// The system cannot create a thread.
 pub fn begin(left_out_line: fn(u64) -> String) -> io::Result<()> {
-    let messages = Messages::written_to(io::stderr(), left_out_line)?;
+    let messages = StderrQueue::written_to(io::stderr(), left_out_line)?;
     // A second call has no effect: its thread gets no lines.
     drop(MESSAGES.set(messages));
     Ok(())
@@ -86,7 +86,7 @@ impl Write for StderrWriter {
     }
 }
 
-struct Messages {
+struct StderrQueue {
     queue: Mutex<StderrBuffer>,
     /// Notified when there are lines to write.
     news: Condvar,
@@ -104,7 +104,7 @@ struct StderrBuffer {
     left_out: u64,
 }
 
-impl Messages {
+impl StderrQueue {
     fn written_to(
         to: impl Write + Send + 'static,
         left_out_line: fn(u64) -> String,
@@ -176,7 +176,7 @@ impl StderrBuffer {
 
 #[cfg(test)]
 mod tests {
-    use super::{Messages, WAITING_BYTES_MAX};
+    use super::{StderrQueue, WAITING_BYTES_MAX};
     use std::io::{self, BufRead as _, BufReader, Write};
     use std::thread;
     use std::time::Duration;
@@ -186,7 +186,7 @@ mod tests {
     fn lines_that_are_not_read_are_left_out_and_counted() {
         let (reader, writer) = io::pipe().expect("the system has pipes");
         let left_out_line = |count| format!("left out {count}\n");
-        let messages = Messages::written_to(writer, left_out_line).expect("there is a thread");
+        let messages = StderrQueue::written_to(writer, left_out_line).expect("there is a thread");
         let line = format!("{}\n", "x".repeat(1023));
         let most = WAITING_BYTES_MAX / line.len();
         // More lines than a pipe can hold.
@@ -211,9 +211,9 @@ mod tests {
     }
 
     /// A disk that is full for the first write.
-    struct Full<W>(Option<io::Error>, W);
+    struct FullOnceWriter<W>(Option<io::Error>, W);
 
-    impl<W: Write> Write for Full<W> {
+    impl<W: Write> Write for FullOnceWriter<W> {
         fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
             match self.0.take() {
                 Some(error) => Err(error),
@@ -229,9 +229,9 @@ mod tests {
     #[test]
     fn lines_that_can_not_be_written_end_nothing_and_are_counted() {
         let (reader, writer) = io::pipe().expect("the system has pipes");
-        let full = Full(Some(io::ErrorKind::StorageFull.into()), writer);
+        let full = FullOnceWriter(Some(io::ErrorKind::StorageFull.into()), writer);
         let left_out_line = |count| format!("left out {count}\n");
-        let messages = Messages::written_to(full, left_out_line).expect("there is a thread");
+        let messages = StderrQueue::written_to(full, left_out_line).expect("there is a thread");
         messages.add(b"one\ntwo\n");
         messages.flush(Duration::from_secs(20));
         messages.add(b"three\n");

@@ -7,13 +7,13 @@ use tenure_core::base::ids::{Ballot, RecordNo, Slot, SnapshotId};
 use tenure_core::base::level::Level;
 use tenure_core::config::Membership;
 use tenure_core::entry::Entry;
-use tenure_core::machine::snapshot::Restore;
-use tenure_core::node::input::Space;
-use tenure_core::node::output::Received;
+use tenure_core::machine::snapshot::SnapshotRestorer;
+use tenure_core::node::input::DiskSpace;
+use tenure_core::node::output::SnapshotRestorePlan;
 use tenure_core::replica::record::Record;
 use tenure_core::wal::writer::AppendError;
-use tenure_disk::{Disk, DiskError, Sealed, SnapshotFiles, Truncation};
-use tenure_host::{Appended, DiskJob, Group, Keeper, Kept, Log};
+use tenure_disk::{Disk, DiskError, SealedWrite, SnapshotFiles, Truncation};
+use tenure_host::{Appended, DiskJob, Log, SealedGroup, SnapshotOutcome, SnapshotStore};
 
 /// The log in a data directory. It also has the snapshots until the host takes those.
 pub(crate) struct FileLog {
@@ -29,14 +29,14 @@ impl FileLog {
 }
 
 /// The snapshots in a data directory.
-struct FileKeeper {
+struct FileSnapshotStore {
     files: SnapshotFiles,
     /// Restores a peer's snapshot while it is written.
-    restoring: Option<Restore>,
+    restoring: Option<SnapshotRestorer>,
 }
 
 /// A sealed group of records.
-pub(crate) struct FileGroup(Sealed);
+pub(crate) struct FileGroup(SealedWrite);
 
 impl Log for FileLog {
     type Group = FileGroup;
@@ -55,14 +55,14 @@ impl Log for FileLog {
         self.disk.waits_for_segment(record)
     }
 
-    fn space(&mut self) -> io::Result<Space> {
+    fn space(&mut self) -> io::Result<DiskSpace> {
         Ok(self.disk.space()?)
     }
 
-    fn keeper(&mut self) -> Option<Box<dyn Keeper<Truncation>>> {
+    fn keeper(&mut self) -> Option<Box<dyn SnapshotStore<Truncation>>> {
         let files = self.snapshots.take()?;
         let restoring = None;
-        Some(Box::new(FileKeeper { files, restoring }))
+        Some(Box::new(FileSnapshotStore { files, restoring }))
     }
 
     fn begin_truncate(
@@ -101,9 +101,14 @@ impl Log for FileLog {
     }
 }
 
-impl Keeper<Truncation> for FileKeeper {
+impl SnapshotStore<Truncation> for FileSnapshotStore {
     fn chunk(&mut self, slot: Slot, index: u32, bytes: &Bytes) -> io::Result<()> {
-        if index == 0 && self.restoring.as_ref().is_some_and(Restore::has_begun) {
+        if index == 0
+            && self
+                .restoring
+                .as_ref()
+                .is_some_and(SnapshotRestorer::has_begun)
+        {
             self.restoring = None; // the snapshot was abandoned
         }
         if let Some(restoring) = &mut self.restoring {
@@ -113,7 +118,7 @@ impl Keeper<Truncation> for FileKeeper {
         Ok(self.files.chunk(slot, index, bytes)?)
     }
 
-    fn receive(&mut self, received: Received) {
+    fn receive(&mut self, received: SnapshotRestorePlan) {
         self.restoring = Some(received.restore());
     }
 
@@ -122,18 +127,30 @@ impl Keeper<Truncation> for FileKeeper {
         Ok(self.files.give_up()?)
     }
 
-    fn done(&mut self, id: SnapshotId, chunks: u32, keep: &[SnapshotId]) -> io::Result<Kept> {
-        let machine = match self.restoring.take().map(Restore::finish).transpose() {
+    fn done(
+        &mut self,
+        id: SnapshotId,
+        chunks: u32,
+        keep: &[SnapshotId],
+    ) -> io::Result<SnapshotOutcome> {
+        let machine = match self
+            .restoring
+            .take()
+            .map(SnapshotRestorer::finish)
+            .transpose()
+        {
             Ok(machine) => machine.map(Box::new),
             Err(error) => {
                 self.give_up()?;
-                return Ok(Kept::Bad(error.to_string()));
+                return Ok(SnapshotOutcome::Bad(error.to_string()));
             }
         };
         Ok(match (self.files.done(id, chunks, keep)?, machine) {
-            (tenure_disk::Kept::Durable, None) => Kept::Durable,
-            (tenure_disk::Kept::Durable, Some(machine)) => Kept::Restored(machine),
-            (tenure_disk::Kept::GivenUp(why), _) => Kept::GivenUp(why),
+            (tenure_disk::SnapshotOutcome::Durable, None) => SnapshotOutcome::Durable,
+            (tenure_disk::SnapshotOutcome::Durable, Some(machine)) => {
+                SnapshotOutcome::Restored(machine)
+            }
+            (tenure_disk::SnapshotOutcome::GivenUp(why), _) => SnapshotOutcome::GivenUp(why),
         })
     }
 
@@ -150,7 +167,7 @@ impl Keeper<Truncation> for FileKeeper {
     }
 }
 
-impl Group for FileGroup {
+impl SealedGroup for FileGroup {
     fn sync(self) -> io::Result<()> {
         self.0.sync()?;
         Ok(())

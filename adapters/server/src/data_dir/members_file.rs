@@ -22,10 +22,10 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use tenure_core::base::hash::hash64;
 use tenure_core::base::ids::{Incarnation, NodeId};
-use tenure_core::config::{ConfigRelation, Shared};
+use tenure_core::config::{ConfigRelation, SharedConfig};
 use tenure_core::wal::LogIdentity;
 use tenure_disk::{DiskError, create_private_folder};
-use tenure_host::Published;
+use tenure_host::PublishedConfig;
 use tenure_rt::run_blocking;
 
 const NAME: &str = "members";
@@ -35,25 +35,25 @@ const PEERS: &str = "peers";
 pub(crate) const NAMES: [&str; 2] = [NAME, PEERS];
 
 /// The data directory of each server.
-type Peers = BTreeMap<NodeId, Incarnation>;
+type PeerIncarnations = BTreeMap<NodeId, Incarnation>;
 
 /// The latest known configuration of the cluster that began with `genesis`, if it is newer than
 /// that.
-pub(crate) fn load(dir: &Path, genesis: &Shared) -> Option<Shared> {
+pub(crate) fn load(dir: &Path, genesis: &SharedConfig) -> Option<SharedConfig> {
     let found = last(dir)?;
     let is_ours = found.cluster() == genesis.cluster();
     (is_ours && found.relation_of(genesis.mark()) == ConfigRelation::Behind).then_some(found)
 }
 
 /// The latest known configuration in this data directory.
-pub(crate) fn last(dir: &Path) -> Option<Shared> {
+pub(crate) fn last(dir: &Path) -> Option<SharedConfig> {
     let bytes = std::fs::read(dir.join(NAME)).ok()?;
     let (check, rest) = bytes.split_first_chunk::<8>()?;
     if u64::from_le_bytes(*check) != hash64(rest) {
         tracing::warn!("the file with the last known members is damaged, and is ignored");
         return None;
     }
-    Shared::parse(rest).ok()
+    SharedConfig::parse(rest).ok()
 }
 
 /// Whether this user lacks the right to read the configuration in this data directory.
@@ -72,7 +72,7 @@ pub(crate) fn load_peers(
     dir: &Path,
     own: LogIdentity,
     must_exist: bool,
-) -> Result<Peers, DiskError> {
+) -> Result<PeerIncarnations, DiskError> {
     let path = dir.join(PEERS);
     let peers = match read_peers(dir)? {
         None if must_exist => return Err(DiskError::FileMissing(path)),
@@ -90,7 +90,7 @@ pub(crate) fn open_peers(
     dir: &Path,
     own: LogIdentity,
     must_exist: bool,
-) -> Result<Peers, StartError> {
+) -> Result<PeerIncarnations, StartError> {
     let mut peers = load_peers(dir, own, must_exist)?;
     if peers.remove(&own.node).is_none() {
         save_with_own(dir, own, &peers).map_err(io_error("written", dir))?;
@@ -98,7 +98,7 @@ pub(crate) fn open_peers(
     Ok(peers)
 }
 
-fn read_peers(dir: &Path) -> Result<Option<Peers>, DiskError> {
+fn read_peers(dir: &Path) -> Result<Option<PeerIncarnations>, DiskError> {
     let path = dir.join(PEERS);
     let Some(bytes) = small_files::read(&path).map_err(io_error("read", dir))? else {
         return Ok(None);
@@ -122,14 +122,18 @@ fn io_error(doing: &'static str, dir: &Path) -> impl FnOnce(io::Error) -> DiskEr
 }
 
 /// Like [`save_peers`], in a file that also names its own directory.
-pub(crate) fn save_with_own(dir: &Path, own: LogIdentity, peers: &Peers) -> io::Result<()> {
+pub(crate) fn save_with_own(
+    dir: &Path,
+    own: LogIdentity,
+    peers: &PeerIncarnations,
+) -> io::Result<()> {
     let mut all = peers.clone();
     all.insert(own.node, own.incarnation);
     save_peers(dir, &all)
 }
 
 /// Stores the data directories of the admitted peers, durably.
-pub(crate) fn save_peers(dir: &Path, peers: &Peers) -> io::Result<()> {
+pub(crate) fn save_peers(dir: &Path, peers: &PeerIncarnations) -> io::Result<()> {
     let mut rest = Vec::new();
     for (node, incarnation) in peers {
         rest.put_u64_le(node.get());
@@ -143,7 +147,7 @@ fn with_checksum(rest: &[u8]) -> Vec<u8> {
 }
 
 /// Stores `shared` as the latest known configuration.
-pub(crate) fn save(dir: &Path, shared: &Shared) {
+pub(crate) fn save(dir: &Path, shared: &SharedConfig) {
     let unfinished = dir.join(UNFINISHED);
     let stored = create_private_folder(dir)
         .and_then(|()| small_files::create(&unfinished))
@@ -164,7 +168,7 @@ pub(crate) fn save(dir: &Path, shared: &Shared) {
 /// Stores the configuration, and returns a task that stores each new one until the server stops.
 /// An operator's command on the same machine may need the file as soon as the server says that it
 /// runs. The task shares the node's thread, so it leaves the writing to another one.
-pub(crate) fn keep(dir: PathBuf, mut published: Published) -> impl Future<Output = ()> {
+pub(crate) fn keep(dir: PathBuf, mut published: PublishedConfig) -> impl Future<Output = ()> {
     save(&dir, published.now().shared());
     async move {
         while published.changed().await {
@@ -181,17 +185,17 @@ mod tests {
     use std::collections::BTreeMap;
     use tenure_core::base::ids::{ClusterId, Incarnation, NodeId, Slot};
     use tenure_core::base::time::ClusterTime;
-    use tenure_core::config::{Change, Member, Policy, Shared};
+    use tenure_core::config::{Change, Member, Policy, SharedConfig};
 
-    fn genesis(cluster: u8) -> Shared {
+    fn genesis(cluster: u8) -> SharedConfig {
         let member = Member {
             node: NodeId::new(1),
             ..Member::default()
         };
-        Shared::genesis(ClusterId([cluster; 16]), vec![member]).expect("it is right")
+        SharedConfig::genesis(ClusterId([cluster; 16]), vec![member]).expect("it is right")
     }
 
-    fn later(shared: &Shared) -> Shared {
+    fn later(shared: &SharedConfig) -> SharedConfig {
         let expect = shared.mark().change;
         let policy = Change::Policy(Policy::default());
         let next = shared.apply(Slot::new(9), ClusterTime::ZERO, "", expect, &policy);

@@ -6,25 +6,36 @@ use crate::first_start;
 use crate::server::StartError;
 use std::path::Path;
 use tenure_core::base::ids::{Ballot, Seed};
-use tenure_core::config::Shared;
-use tenure_core::machine::snapshot::Restore;
-use tenure_core::machine::{Form, Limits};
-use tenure_core::node::storage::snapshots::Restored;
-use tenure_core::replica::record::Recovered;
+use tenure_core::config::SharedConfig;
+use tenure_core::machine::snapshot::SnapshotRestorer;
+use tenure_core::machine::{Limits, StateScope};
+use tenure_core::node::storage::snapshots::RestoredSnapshot;
+use tenure_core::replica::record::RecoveredState;
 use tenure_core::wal::superblock::Superblock;
-use tenure_disk::{Disk, DiskError, DiskOptions, Opening, Owner, SnapshotFiles, StoredLog};
+use tenure_disk::{
+    DirectoryOwner, Disk, DiskError, DiskOpener, DiskOptions, SnapshotFiles, StoredLog,
+};
 use tenure_rt::clock;
 
 /// An open data directory, with the state that its log and its newest snapshot hold.
-type Opened = (Disk, SnapshotFiles, Recovered, Option<Restored>);
+type OpenedDataDir = (
+    Disk,
+    SnapshotFiles,
+    RecoveredState,
+    Option<RestoredSnapshot>,
+);
 
 /// Opens the data directory, which must belong to this owner.
-pub(crate) fn open(dir: &Path, owner: Owner, seed: Seed) -> Result<Opened, StartError> {
+pub(crate) fn open(
+    dir: &Path,
+    owner: DirectoryOwner,
+    seed: Seed,
+) -> Result<OpenedDataDir, StartError> {
     let options = DiskOptions {
         since_1970: clock::since_1970(),
         ..DiskOptions::default()
     };
-    let mut opening = Opening::begin(dir, owner, options)?;
+    let mut opening = DiskOpener::begin(dir, owner, options)?;
     let newest = opening.newest().map(tracing::field::display);
     tracing::info!(newest, "the data directory is being opened");
     check_has_log_end(dir, &opening)?;
@@ -38,7 +49,7 @@ pub(crate) fn open(dir: &Path, owner: Owner, seed: Seed) -> Result<Opened, Start
     }
     let restored = opening.beside_log(|opening| {
         let restored = restore(opening, seed, form_of(opening.superblock()))?;
-        if let Some(Restored { id, .. }) = &restored {
+        if let Some(RestoredSnapshot { id, .. }) = &restored {
             tracing::info!(%id, "the newest snapshot is being restored");
         }
         Ok::<_, DiskError>(restored)
@@ -52,10 +63,10 @@ pub(crate) fn open(dir: &Path, owner: Owner, seed: Seed) -> Result<Opened, Start
 /// Reads the whole state from a data directory that was opened for reading. A quorum-only server
 /// keeps no locks in memory, but its disk has them all.
 pub(crate) fn read(
-    mut opening: Opening,
+    mut opening: DiskOpener,
     seed: Seed,
-) -> Result<(StoredLog, Recovered, Option<Restored>), DiskError> {
-    let restored = opening.beside_log(|opening| restore(opening, seed, Form::Full))?;
+) -> Result<(StoredLog, RecoveredState, Option<RestoredSnapshot>), DiskError> {
+    let restored = opening.beside_log(|opening| restore(opening, seed, StateScope::Full))?;
     let (log, recovered) = opening.finish_reading()?;
     Ok((log, recovered, restored))
 }
@@ -67,7 +78,7 @@ pub(crate) fn read(
 ///
 /// A server runs on the directory, or could not start with it.
 pub fn check_data(dir: &Path) -> Result<bool, StartError> {
-    let mut opening = match Opening::begin_checking(dir) {
+    let mut opening = match DiskOpener::begin_checking(dir) {
         Err(DiskError::NotFormatted(_)) => return Ok(false),
         opening => opening?,
     };
@@ -81,7 +92,7 @@ pub fn check_data(dir: &Path) -> Result<bool, StartError> {
 
 /// A server that has stored a level and made a promise has written `log-end` before. To a reader a
 /// damaged file is unknown too, so [`StoredLog::check_end`] comes first.
-pub(crate) fn check_has_log_end(dir: &Path, opening: &Opening) -> Result<(), DiskError> {
+pub(crate) fn check_has_log_end(dir: &Path, opening: &DiskOpener) -> Result<(), DiskError> {
     let stored = opening.superblock();
     if !opening.knows_log_end() && stored.level.is_stored() && stored.promised > Ballot::ZERO {
         return Err(DiskError::FileMissing(dir.join("log-end")));
@@ -89,11 +100,15 @@ pub(crate) fn check_has_log_end(dir: &Path, opening: &Opening) -> Result<(), Dis
     Ok(())
 }
 
-fn restore(opening: &mut Opening, seed: Seed, form: Form) -> Result<Option<Restored>, DiskError> {
+fn restore(
+    opening: &mut DiskOpener,
+    seed: Seed,
+    form: StateScope,
+) -> Result<Option<RestoredSnapshot>, DiskError> {
     let Some(id) = opening.newest() else {
         return Ok(None);
     };
-    let mut restore = Restore::new(id, Limits::default(), seed).in_form(form);
+    let mut restore = SnapshotRestorer::new(id, Limits::default(), seed).in_form(form);
     let mut progress = Progress::of_bytes("Loading the snapshot", None);
     let take = |chunk: &[u8]| {
         progress.add(chunk.len());
@@ -102,7 +117,7 @@ fn restore(opening: &mut Opening, seed: Seed, form: Form) -> Result<Option<Resto
     let chunks = opening.read_snapshot(take)?;
     let machine = restore.finish();
     let machine = machine.map_err(|error| opening.refuse(error.to_string()))?;
-    Ok(Some(Restored {
+    Ok(Some(RestoredSnapshot {
         id,
         chunks,
         machine,
@@ -111,10 +126,10 @@ fn restore(opening: &mut Opening, seed: Seed, form: Form) -> Result<Option<Resto
 }
 
 /// The part of the state that this server keeps in the epoch of its superblock.
-fn form_of(superblock: &Superblock) -> Form {
+fn form_of(superblock: &Superblock) -> StateScope {
     let membership = superblock.membership.clone();
     // An unreadable configuration is reported later, when the first configuration itself is needed.
-    let genesis = || Shared::parse(&superblock.config).map(|genesis| genesis.membership());
+    let genesis = || SharedConfig::parse(&superblock.config).map(|genesis| genesis.membership());
     let membership = membership.map_or_else(genesis, Ok).unwrap_or_default();
-    Form::of(&membership, superblock.identity.node)
+    StateScope::of(&membership, superblock.identity.node)
 }

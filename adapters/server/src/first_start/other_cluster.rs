@@ -7,12 +7,12 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tenure_core::base::ids::ClusterId;
 use tenure_host::Status;
-use tenure_http::client::{Ask, ask_there};
+use tenure_http::client::{HttpRequest, ask_there};
 use tenure_rt::net::{Dialer, resolve_all};
 use tenure_rt::sync::watch;
 use tenure_rt::tls::is_foreign;
 use tenure_rt::{clock, spawn};
-use tenure_tcp::Finder;
+use tenure_tcp::DiscoveryHandle;
 
 /// The file that says which cluster replaces that of the data directory.
 const SUPERSEDED: &str = "superseded";
@@ -77,7 +77,7 @@ pub(crate) fn check_not_superseded(dir: &Path) -> Result<(), OtherClusterError> 
 
 /// What the server at an address to join belongs to.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-enum Found {
+enum ClusterProbe {
     Cluster(ClusterId),
     OtherKey,
 }
@@ -99,12 +99,14 @@ pub(super) async fn check_invitation(
     }
     match conflict(own, answers) {
         None => Ok(()),
-        Some((address, Found::OtherKey)) => Err(OtherClusterError::OtherKey(dir.into(), address)),
-        Some((_, Found::Cluster(other))) if other.succeeds(own) => {
+        Some((address, ClusterProbe::OtherKey)) => {
+            Err(OtherClusterError::OtherKey(dir.into(), address))
+        }
+        Some((_, ClusterProbe::Cluster(other))) if other.succeeds(own) => {
             mark_superseded(dir, other);
             Err(OtherClusterError::Superseded(dir.to_owned()))
         }
-        Some((address, Found::Cluster(other))) => Err(OtherClusterError::Invited {
+        Some((address, ClusterProbe::Cluster(other))) => Err(OtherClusterError::Invited {
             dir: dir.to_owned(),
             own,
             address,
@@ -115,27 +117,30 @@ pub(super) async fn check_invitation(
 
 /// The answer that forbids the start, if any. An address that has gone to another cluster does no harm
 /// while another one leads to the `own` cluster.
-fn conflict(own: ClusterId, mut answers: Vec<(String, Found)>) -> Option<(String, Found)> {
+fn conflict(
+    own: ClusterId,
+    mut answers: Vec<(String, ClusterProbe)>,
+) -> Option<(String, ClusterProbe)> {
     answers.sort_by_key(|(_, found)| match *found {
-        Found::Cluster(other) if other.succeeds(own) => 0,
-        Found::Cluster(other) if other == own => 1,
-        Found::Cluster(_) | Found::OtherKey => 2,
+        ClusterProbe::Cluster(other) if other.succeeds(own) => 0,
+        ClusterProbe::Cluster(other) if other == own => 1,
+        ClusterProbe::Cluster(_) | ClusterProbe::OtherKey => 2,
     });
     let first = answers.into_iter().next();
-    first.filter(|(_, found)| *found != Found::Cluster(own))
+    first.filter(|(_, found)| *found != ClusterProbe::Cluster(own))
 }
 
 /// Asks at an address to join until a server there names its cluster, which may replace this one.
 /// That server may have been down at this one's start. Runs at most until this server stops.
 pub(crate) async fn watch_for_successor(
     (dialer, name): (Dialer, String),
-    finder: Finder,
+    finder: DiscoveryHandle,
     status: watch::Receiver<Status>,
 ) {
     while status.has_changed().is_ok() {
         let answers = clusters_at(dialer.clone(), name.clone()).await;
         for found in &answers {
-            if let Found::Cluster(cluster) = found {
+            if let ClusterProbe::Cluster(cluster) = found {
                 finder.on_cluster_found(*cluster).await;
             }
         }
@@ -147,20 +152,20 @@ pub(crate) async fn watch_for_successor(
 }
 
 /// Asks all addresses of a name at once.
-async fn clusters_at(dialer: Dialer, name: String) -> Vec<Found> {
+async fn clusters_at(dialer: Dialer, name: String) -> Vec<ClusterProbe> {
     let addresses = clock::timeout(RESOLVE_PATIENCE, resolve_all(&name)).await;
     let addresses = addresses.and_then(Result::ok).unwrap_or_default();
     let asked = addresses.into_iter().map(|address| {
         let (dialer, name) = (dialer.clone(), name.clone());
         spawn(async move {
-            let ask = Ask::get("/v1/cluster");
+            let ask = HttpRequest::get("/v1/cluster");
             let answer = ask_there(&dialer, (address, &name), &ask);
             match clock::timeout(ANSWER_PATIENCE, answer).await? {
                 Ok((_, body)) => {
                     let id = u128::from_str_radix(body["cluster"].as_str()?, 16).ok()?;
-                    Some(Found::Cluster(ClusterId(id.to_be_bytes())))
+                    Some(ClusterProbe::Cluster(ClusterId(id.to_be_bytes())))
                 }
-                Err(error) => is_foreign(&error).then_some(Found::OtherKey),
+                Err(error) => is_foreign(&error).then_some(ClusterProbe::OtherKey),
             }
         })
     });
@@ -173,19 +178,19 @@ async fn clusters_at(dialer: Dialer, name: String) -> Vec<Found> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Found, conflict};
+    use super::{ClusterProbe, conflict};
     use tenure_core::base::ids::ClusterId;
 
     #[test]
     fn only_the_own_cluster_outweighs_a_foreign_one_and_nothing_a_successor() {
         let id = ClusterId([1; 16]);
         let [own, foreign, successor] =
-            [id, ClusterId([2; 16]), id.successor([3; 8])].map(Found::Cluster);
+            [id, ClusterId([2; 16]), id.successor([3; 8])].map(ClusterProbe::Cluster);
         let cases = [
             (vec![], None),
-            (vec![foreign, Found::OtherKey, own], None),
+            (vec![foreign, ClusterProbe::OtherKey, own], None),
             (vec![foreign], Some(foreign)),
-            (vec![Found::OtherKey], Some(Found::OtherKey)),
+            (vec![ClusterProbe::OtherKey], Some(ClusterProbe::OtherKey)),
             (vec![own, foreign, successor], Some(successor)),
         ];
         for (answers, expected) in cases {

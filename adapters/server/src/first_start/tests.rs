@@ -3,7 +3,7 @@ use crate::server::StartError;
 use crate::settings::Settings;
 use std::net::{Ipv4Addr, SocketAddr};
 use tenure_core::base::ids::NodeId;
-use tenure_disk::Owner;
+use tenure_disk::DirectoryOwner;
 use tenure_rt::block_on;
 use tenure_rt::net::{Dialer, Listener};
 use tenure_rt::sync::watch;
@@ -15,7 +15,7 @@ data = "data"
 3 = { peer = "127.0.0.1:7602", client = "127.0.0.1:7601", http = "127.0.0.1:7600" }
 "#;
 
-fn begin(settings: &Settings) -> Result<Owner, StartError> {
+fn begin(settings: &Settings) -> Result<DirectoryOwner, StartError> {
     let begun = block_on(async {
         let any = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
         let (peers, clients) = (Listener::bind(any).await, Listener::bind(any).await);

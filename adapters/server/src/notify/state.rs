@@ -26,7 +26,7 @@ pub(super) enum Stage {
 
 /// What a server reports about itself.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub(super) struct State {
+pub(super) struct ServerState {
     stage: Stage,
     /// The latest check in this stage, with the reason if it failed.
     checked: Option<Result<(), String>>,
@@ -36,7 +36,7 @@ pub(super) struct State {
     boot: Boot,
 }
 
-impl State {
+impl ServerState {
     pub(super) const fn stage(&self) -> Stage {
         self.stage
     }
@@ -61,7 +61,7 @@ impl State {
 
 /// Takes the state of a server. No method waits.
 #[derive(Clone, Debug, Default)]
-pub struct Reporter(watch::Sender<State>);
+pub struct Reporter(watch::Sender<ServerState>);
 
 impl Reporter {
     /// The server starts, also within a process in which it has run before.
@@ -121,7 +121,7 @@ impl Reporter {
         (self.0.receiver_count() > 0).then(|| Box::new(report) as OnReadiness)
     }
 
-    pub(super) fn subscribe(&self) -> watch::Receiver<State> {
+    pub(super) fn subscribe(&self) -> watch::Receiver<ServerState> {
         self.0.subscribe()
     }
 
@@ -129,7 +129,7 @@ impl Reporter {
         self.update(|state| (state.stage, state.checked) = (stage, checked));
     }
 
-    fn update(&self, change: impl FnOnce(&mut State)) {
+    fn update(&self, change: impl FnOnce(&mut ServerState)) {
         self.0.send_if_modified(|state| {
             let before = state.clone();
             if state.stage != Stage::Stops {

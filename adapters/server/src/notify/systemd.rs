@@ -3,7 +3,7 @@
 //! `READY=1` ends the start of the service, so it must not depend on other servers. Otherwise the
 //! first server of three would be killed before the operator has started the second.
 
-use super::state::{Stage, State};
+use super::state::{ServerState, Stage};
 use std::ffi::OsStr;
 use std::io;
 use std::os::linux::net::SocketAddrExt as _;
@@ -21,13 +21,12 @@ const REPEAT_EVERY: Duration = Duration::from_secs(1);
 /// The time that a starting server asks for.
 const MORE_TIME: Duration = Duration::from_secs(30);
 
-/// The socket of the service manager.
-pub(super) struct Systemd {
+pub(super) struct SystemdSocket {
     socket: UnixDatagram,
     address: SocketAddr,
 }
 
-impl Systemd {
+impl SystemdSocket {
     /// The socket that the environment names, if there is one. A server runs without it, too.
     pub(super) fn of_environment() -> Option<Self> {
         let name = std::env::var_os(NOTIFY_SOCKET).filter(|name| !name.is_empty())?;
@@ -46,7 +45,7 @@ impl Systemd {
     }
 
     /// Sends each state, until the server stops.
-    pub(super) async fn follow(self, mut states: watch::Receiver<State>) {
+    pub(super) async fn follow(self, mut states: watch::Receiver<ServerState>) {
         let (mut has_started, mut has_failed) = (false, false);
         let mut delivered = String::new();
         loop {
@@ -81,7 +80,7 @@ const fn is_started(stage: Stage) -> bool {
 }
 
 /// The datagram for a state. `has_started` is whether systemd has got `READY=1`.
-fn message(state: &State, has_started: bool) -> String {
+fn message(state: &ServerState, has_started: bool) -> String {
     let first = match state.stage() {
         Stage::Stops => "STOPPING=1\n".to_owned(),
         _ if has_started => String::new(),

@@ -10,11 +10,11 @@ mod outcomes;
 pub use endpoint::WebhookError;
 pub(crate) use outcomes::POSTED;
 
-use super::state::{Stage, State};
+use super::state::{ServerState, Stage};
 use crate::settings::Webhook;
-use body::Body;
+use body::WebhookBody;
 use endpoint::Endpoint;
-use outcomes::Outcomes;
+use outcomes::WebhookOutcomes;
 use std::time::Duration;
 use tenure_core::config::Member;
 use tenure_rt::sync::watch;
@@ -26,31 +26,31 @@ const BACKOFF_MIN: Duration = Duration::from_millis(100);
 const LAST_ATTEMPTS: u32 = 3;
 
 /// Sends the messages of one process.
-pub(super) struct Poster {
+pub(super) struct WebhookPoster {
     endpoint: Endpoint,
     every: Duration,
     /// The addresses in this server's own settings.
     member: Member,
     /// The number of the latest message.
     sequence: u64,
-    outcomes: Outcomes,
+    outcomes: WebhookOutcomes,
 }
 
-impl Poster {
+impl WebhookPoster {
     pub(super) fn new(webhook: &Webhook, member: Member) -> Result<Self, WebhookError> {
         Ok(Self {
             endpoint: Endpoint::open(webhook)?,
             every: webhook.every(),
             member,
             sequence: 0,
-            outcomes: Outcomes::new(webhook.url().address().to_string()),
+            outcomes: WebhookOutcomes::new(webhook.url().address().to_string()),
         })
     }
 
     /// Posts each state, until the server stops.
-    pub(super) async fn follow(mut self, mut states: watch::Receiver<State>) {
+    pub(super) async fn follow(mut self, mut states: watch::Receiver<ServerState>) {
         let (member, every) = (self.member.clone(), self.every);
-        let body_of = |state: &State| Body::of(state, &member, every);
+        let body_of = |state: &ServerState| WebhookBody::of(state, &member, every);
         loop {
             let state = states.borrow_and_update().clone();
             let body = body_of(&state);
@@ -60,7 +60,8 @@ impl Poster {
                 }
                 return;
             }
-            let is_news = |state: &State| state.stage() == Stage::Stops || body_of(state) != body;
+            let is_news =
+                |state: &ServerState| state.stage() == Stage::Stops || body_of(state) != body;
             select! { biased;
                 is_open = async { states.wait_for(is_news).await.is_ok() } => if !is_open {
                     return;
@@ -71,7 +72,7 @@ impl Poster {
     }
 
     /// Posts one state again and again. A server that does not know its cluster yet posts nothing.
-    async fn repeat(&mut self, body: Option<&Body>) {
+    async fn repeat(&mut self, body: Option<&WebhookBody>) {
         let Some(body) = body else {
             return std::future::pending().await;
         };
@@ -82,7 +83,7 @@ impl Poster {
     }
 
     /// Posts until the receiver accepts the message, or the attempts are used up.
-    async fn deliver(&mut self, body: &Body, attempts: u32) {
+    async fn deliver(&mut self, body: &WebhookBody, attempts: u32) {
         let mut pause = BACKOFF_MIN;
         for left in (0..attempts).rev() {
             self.sequence += 1;

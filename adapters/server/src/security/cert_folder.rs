@@ -11,7 +11,7 @@ use std::sync::LazyLock;
 use std::time::Duration;
 use tenure_host::metrics::{VALID, as_gauge, shown_fresh};
 use tenure_rt::sync::watch;
-use tenure_rt::tls::{Given, GivenError};
+use tenure_rt::tls::{CertError, OperatorCerts};
 use tenure_rt::{clock, select};
 
 /// How often an expiring certificate is reported.
@@ -34,13 +34,13 @@ pub fn reload_certificates() {
 /// Why the files cannot be used at the first start. Later the server continues with the previous
 /// files.
 #[derive(Debug, thiserror::Error)]
-pub enum GivenFileError {
+pub enum CertFileError {
     /// A file cannot be read.
     #[error("{0}: {1}")]
     Read(PathBuf, io::Error),
     /// In this folder, the files with these names have invalid content.
     #[error("{1} in {0}: {2}")]
-    Wrong(PathBuf, String, GivenError),
+    Wrong(PathBuf, String, CertError),
 }
 
 /// The folder, with the content of the files that are in use.
@@ -49,7 +49,7 @@ pub(crate) struct CertificateFolder {
     /// How often the files are compared with those in use.
     look_every: Duration,
     reloads: watch::Receiver<()>,
-    given: Given,
+    given: OperatorCerts,
     /// The content of each pair of files, by the name of the first one.
     used: BTreeMap<&'static str, [Vec<u8>; 2]>,
     /// The last problem that was logged.
@@ -62,9 +62,9 @@ impl CertificateFolder {
     /// Reads the files.
     pub(crate) fn open(
         path: &Path,
-        given: &Given,
+        given: &OperatorCerts,
         look_every: Duration,
-    ) -> Result<Self, GivenFileError> {
+    ) -> Result<Self, CertFileError> {
         let mut folder = Self {
             path: path.to_owned(),
             look_every,
@@ -96,7 +96,7 @@ impl CertificateFolder {
 
     /// Uses files that have changed. Each pair is handled separately, so that a wrong certificate
     /// does not prevent a revocation.
-    fn look(&mut self) -> Result<(), GivenFileError> {
+    fn look(&mut self) -> Result<(), CertFileError> {
         let served = self.look_at([CERTIFICATE, KEY], |folder, [certificate, key]| {
             folder.given.serve(certificate, key)?;
             folder.warned = Duration::ZERO;
@@ -112,8 +112,8 @@ impl CertificateFolder {
     fn look_at(
         &mut self,
         names: [&'static str; 2],
-        apply: impl FnOnce(&mut Self, &[Vec<u8>; 2]) -> Result<(), GivenError>,
-    ) -> Result<(), GivenFileError> {
+        apply: impl FnOnce(&mut Self, &[Vec<u8>; 2]) -> Result<(), CertError>,
+    ) -> Result<(), CertFileError> {
         let [first, second] = names;
         let found = [self.load(first)?, self.load(second)?];
         let used = self.used.get(first);
@@ -124,7 +124,7 @@ impl CertificateFolder {
         // cases the previous content stays in use.
         let mut pairs = used.into_iter().flatten().zip(&found);
         if pairs.any(|(used, found)| !used.is_empty() && found.is_empty()) {
-            return Err(self.wrong(names, GivenError::Gone));
+            return Err(self.wrong(names, CertError::Gone));
         }
         apply(self, &found).map_err(|error| self.wrong(names, error))?;
         self.used.insert(first, found);
@@ -132,17 +132,17 @@ impl CertificateFolder {
     }
 
     /// Reads a file. A missing file counts as empty.
-    fn load(&self, name: &str) -> Result<Vec<u8>, GivenFileError> {
+    fn load(&self, name: &str) -> Result<Vec<u8>, CertFileError> {
         let read = small_files::read(&self.path.join(name)).map(Option::unwrap_or_default);
         read.map_err(|error| self.unread(name, error))
     }
 
-    fn unread(&self, name: &str, error: io::Error) -> GivenFileError {
-        GivenFileError::Read(self.path.join(name), error)
+    fn unread(&self, name: &str, error: io::Error) -> CertFileError {
+        CertFileError::Read(self.path.join(name), error)
     }
 
-    fn wrong(&self, files: [&'static str; 2], error: GivenError) -> GivenFileError {
-        GivenFileError::Wrong(self.path.clone(), files.join(" and "), error)
+    fn wrong(&self, files: [&'static str; 2], error: CertError) -> CertFileError {
+        CertFileError::Wrong(self.path.clone(), files.join(" and "), error)
     }
 
     /// Checks the files at intervals and on request, until the server stops.
@@ -195,7 +195,7 @@ impl CertificateFolder {
 }
 
 /// Registers the metric that says when the server's certificate expires.
-pub(crate) fn show_end(registry: &Registry, given: Given) {
+pub(crate) fn show_end(registry: &Registry, given: OperatorCerts) {
     let help = "Unix time at which the certificate in tls.crt ends; 0 without one.";
     let end = IntGauge::new("tenure_certificate_end_seconds", help).expect(VALID);
     shown_fresh(registry, vec![Box::new(end.clone())], move || {
@@ -205,13 +205,15 @@ pub(crate) fn show_end(registry: &Registry, given: Given) {
 
 #[cfg(test)]
 mod tests {
-    use super::{CertificateFolder, GivenFileError};
+    use super::{CertFileError, CertificateFolder};
     use bytes::BytesMut;
     use rcgen::{CertificateParams, KeyPair, date_time_ymd};
     use std::time::Duration;
     use tenure_core::node::Secrets;
     use tenure_rt::net::{Dialer, Listener, OnLoopback, Stream};
-    use tenure_rt::tls::{Authorities, Connector, Given, OwnCertificate, Port, TlsAcceptor};
+    use tenure_rt::tls::{
+        Authorities, Connector, LocalCertificate, OperatorCerts, Port, TlsAcceptor,
+    };
     use tenure_rt::{block_on, spawn};
 
     /// A certificate for this test. It protects nothing.
@@ -231,11 +233,11 @@ QDT0RkGfy1M71HzoAiA8mYQj0z2NkbL2rJhgbCC/ccjevOzthQ+3kSbQjsg15g==
     #[test]
     fn a_folder_may_be_empty_and_a_wrong_file_is_named() {
         let folder = tempfile::tempdir().expect("there is room");
-        let given = Given::default();
+        let given = OperatorCerts::default();
         let away = folder.path().join("away");
         assert!(matches!(
             CertificateFolder::open(&away, &given, Duration::MAX),
-            Err(GivenFileError::Read { .. })
+            Err(CertFileError::Read { .. })
         ));
         let mut read = CertificateFolder::open(folder.path(), &given, Duration::MAX)
             .expect("nothing is wrong");
@@ -244,7 +246,7 @@ QDT0RkGfy1M71HzoAiA8mYQj0z2NkbL2rJhgbCC/ccjevOzthQ+3kSbQjsg15g==
         let error = read.look().expect_err("it is no certificate").to_string();
         assert!(error.starts_with("tls.crt and tls.key in "), "{error}");
         std::fs::create_dir(folder.path().join("tls.key")).expect("there is room");
-        assert!(matches!(read.look(), Err(GivenFileError::Read { .. })));
+        assert!(matches!(read.look(), Err(CertFileError::Read { .. })));
     }
 
     /// A certificate and its key, which expires on the first day of this year.
@@ -257,9 +259,9 @@ QDT0RkGfy1M71HzoAiA8mYQj0z2NkbL2rJhgbCC/ccjevOzthQ+3kSbQjsg15g==
     }
 
     /// Both ends of a connection to a server with these certificates.
-    async fn connect(given: &Given) -> [Stream; 2] {
+    async fn connect(given: &OperatorCerts) -> [Stream; 2] {
         let authorities = Authorities::of(&Secrets::new([7; 32])).expect("the key is good");
-        let server = OwnCertificate::server(&authorities, Vec::new()).expect("the key is good");
+        let server = LocalCertificate::server(&authorities, Vec::new()).expect("the key is good");
         let any = ([127, 0, 0, 1], 0).into();
         let listener = Listener::bind(any).await.expect("a port is free");
         let listener = listener.with_tls(Some(TlsAcceptor::new(&server, given, Port::Http)));
@@ -275,7 +277,7 @@ QDT0RkGfy1M71HzoAiA8mYQj0z2NkbL2rJhgbCC/ccjevOzthQ+3kSbQjsg15g==
     #[test]
     fn a_hundred_new_certificates_and_authorities_end_no_connection() {
         let folder = tempfile::tempdir().expect("there is room");
-        let given = Given::default();
+        let given = OperatorCerts::default();
         let mut read =
             CertificateFolder::open(folder.path(), &given, Duration::MAX).expect("it is empty");
         let write = |name: &str, text: &str| {
@@ -305,7 +307,7 @@ QDT0RkGfy1M71HzoAiA8mYQj0z2NkbL2rJhgbCC/ccjevOzthQ+3kSbQjsg15g==
     #[test]
     fn a_request_to_reload_does_not_wait_for_the_interval() {
         let folder = tempfile::tempdir().expect("there is room");
-        let given = Given::default();
+        let given = OperatorCerts::default();
         let read = CertificateFolder::open(folder.path(), &given, Duration::from_hours(24));
         let read = read.expect("it is empty");
         let [certificate, key] = pair(2100);
@@ -327,7 +329,7 @@ QDT0RkGfy1M71HzoAiA8mYQj0z2NkbL2rJhgbCC/ccjevOzthQ+3kSbQjsg15g==
     #[test]
     fn a_certificate_that_ends_soon_is_logged_once_a_day() {
         let folder = tempfile::tempdir().expect("there is room");
-        let given = Given::default();
+        let given = OperatorCerts::default();
         let mut read =
             CertificateFolder::open(folder.path(), &given, Duration::MAX).expect("it is empty");
         read.warn();
@@ -350,8 +352,9 @@ QDT0RkGfy1M71HzoAiA8mYQj0z2NkbL2rJhgbCC/ccjevOzthQ+3kSbQjsg15g==
     #[test]
     fn no_file_takes_back_what_another_one_said() {
         let folder = tempfile::tempdir().expect("there is room");
-        let mut read = CertificateFolder::open(folder.path(), &Given::default(), Duration::MAX)
-            .expect("nothing is wrong");
+        let mut read =
+            CertificateFolder::open(folder.path(), &OperatorCerts::default(), Duration::MAX)
+                .expect("nothing is wrong");
         let write = |name: &str, text: &str| {
             std::fs::write(folder.path().join(name), text).expect("there is room");
         };

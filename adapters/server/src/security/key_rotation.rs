@@ -1,19 +1,19 @@
 //! Follows the file of the token key while the server runs, so that the key can be rotated. The
 //! server also compares its keys with those of the others.
 
-use crate::security::Security;
+use crate::security::ServerTls;
 use crate::settings::Settings;
 use crate::token_key;
 use std::path::PathBuf;
 use std::time::Duration;
 use tenure_core::base::ids::{NodeId, TraceId, ZoneId};
 use tenure_core::config::{Config, Principal};
-use tenure_core::node::input::{Query, Request, Timing};
+use tenure_core::node::input::{Query, Request, RequestTiming};
 use tenure_core::node::output::Reply;
-use tenure_core::node::{Second, Secrets};
-use tenure_core::protocol::command::Client;
-use tenure_host::{LogInstant, NodeSender, Published, Replies, Stopped};
-use tenure_http::{Keyring, Keyrings};
+use tenure_core::node::{SecondKeyRole, Secrets};
+use tenure_core::protocol::command::RetryIdentity;
+use tenure_host::{LogInstant, NodeSender, PublishedConfig, Replies, Stopped};
+use tenure_http::{Keyring, SharedKeyring};
 use tenure_rt::net::{Dialer, resolve};
 use tenure_rt::sync::{oneshot, watch};
 use tenure_rt::{clock, spawn};
@@ -22,11 +22,11 @@ use tenure_rt::{clock, spawn};
 const START_PATIENCE: Duration = Duration::from_secs(1);
 
 /// The token keys that this server uses, and everything that depends on them.
-pub(crate) struct Rotation {
+pub(crate) struct KeyRotation {
     file: PathBuf,
     secrets: Secrets,
-    security: Security,
-    config: Published,
+    security: ServerTls,
+    config: PublishedConfig,
     sender: NodeSender,
     told: watch::Sender<Keyring>,
     look_every: Duration,
@@ -43,14 +43,14 @@ pub(crate) struct Rotation {
     complaint: String,
 }
 
-impl Rotation {
+impl KeyRotation {
     /// Starts with these secrets. The second result follows all changes.
     pub(crate) fn new(
         settings: &Settings,
-        (secrets, security): (&Secrets, &Security),
-        config: &Published,
+        (secrets, security): (&Secrets, &ServerTls),
+        config: &PublishedConfig,
         sender: &NodeSender,
-    ) -> (Self, Keyrings) {
+    ) -> (Self, SharedKeyring) {
         let (told, keyrings) = watch::channel(security.keyring(secrets, false));
         let rotation = Self {
             file: settings.token_key.path().to_owned(),
@@ -66,7 +66,7 @@ impl Rotation {
             is_agreed: false,
             complaint: String::new(),
         };
-        (rotation, Keyrings(keyrings))
+        (rotation, SharedKeyring(keyrings))
     }
 
     /// Reads the file at intervals, until the server stops.
@@ -168,7 +168,7 @@ impl Rotation {
     /// tokens from the new one, because until then there may be more.
     async fn count(&mut self) -> Result<(), Stopped> {
         let before = self.told.borrow().older;
-        let is_needed = self.secrets.second() == Some(Second::Old) && before != Some(0);
+        let is_needed = self.secrets.second() == Some(SecondKeyRole::Old) && before != Some(0);
         if !is_needed || !self.all_sign {
             return Ok(());
         }
@@ -239,9 +239,9 @@ fn goes_back(now: &Secrets, next: &Secrets) -> bool {
     let (before, after) = (now.token_key(), next.token_key());
     let (second, next_second) = (token_key::second_of(now), token_key::second_of(next));
     if before == after {
-        return next.second() == Some(Second::Old) && second != next_second;
+        return next.second() == Some(SecondKeyRole::Old) && second != next_second;
     }
-    second != Some((Second::New, after)) && next_second != Some((Second::Old, before))
+    second != Some((SecondKeyRole::New, after)) && next_second != Some((SecondKeyRole::Old, before))
 }
 
 /// Whether this server has applied all commands that were decided before this call. They include all
@@ -252,11 +252,11 @@ async fn is_up_to_date(sender: &NodeSender) -> Result<bool, Stopped> {
     let request = Request {
         zone: ZoneId::default(),
         principal: Principal::Itself,
-        client: Client::None,
+        client: RetryIdentity::None,
         trace: TraceId::default(),
         from: None,
         claimant: None,
-        timing: Timing::default(),
+        timing: RequestTiming::default(),
         on_behalf_of: None,
         ask: Query::Config.ask(false),
     };

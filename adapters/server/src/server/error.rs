@@ -5,11 +5,11 @@ use crate::backup::BackupError;
 use crate::data_dir::bootstrap_file;
 use crate::first_start::OtherClusterError;
 use crate::join::JoinError;
-use crate::security::cert_folder::GivenFileError;
+use crate::security::cert_folder::CertFileError;
 use crate::token_key::TokenKeyError;
 use std::io;
 use std::path::PathBuf;
-use tenure_core::config::bootstrap::OtherList;
+use tenure_core::config::bootstrap::MemberListMismatch;
 use tenure_core::config::{ConfigError, FormError};
 use tenure_core::wal::superblock::SuperblockError;
 use tenure_disk::DiskError;
@@ -44,7 +44,7 @@ pub enum StartError {
     Mixed,
     /// The certificates that an operator provided cannot be used.
     #[error(transparent)]
-    Given(#[from] GivenFileError),
+    Given(#[from] CertFileError),
     /// Its certificate cannot be created.
     #[error(transparent)]
     Certificate(#[from] IssueError),
@@ -94,7 +94,7 @@ pub enum StartError {
     Bootstrap(#[from] BootstrapError),
     /// The data directory has agreed to another list of members.
     #[error(transparent)]
-    OtherList(#[from] OtherList),
+    OtherList(#[from] MemberListMismatch),
     /// The server cannot be a member with these addresses.
     #[error("{0}")]
     Founder(ConfigError),

@@ -1,14 +1,14 @@
-use super::{Listening, StartError};
-use crate::http_thread::Web;
-use crate::security::Security;
+use super::{Listeners, StartError};
+use crate::http_thread::HttpListener;
+use crate::security::ServerTls;
 use crate::settings::Settings;
 use std::net::{Ipv4Addr, SocketAddr};
-use tenure_core::node::{Second, Secrets};
+use tenure_core::node::{SecondKeyRole, Secrets};
 use tenure_core::wal::superblock::SuperblockError;
 use tenure_disk::DiskError;
 use tenure_rt::block_on;
 use tenure_rt::net::Listener;
-use tenure_rt::tls::Given;
+use tenure_rt::tls::OperatorCerts;
 
 /// A start lasts long if the log is large, and meanwhile the next step of a rotation may arrive.
 #[test]
@@ -16,26 +16,28 @@ fn a_token_key_that_changes_during_the_start_counts_for_certificates_too() {
     let folder = tempfile::tempdir().expect("there is room");
     let settings = Settings::dev(folder.path(), 7600);
     let (before, after) = ([1; 32], Secrets::new([2; 32]));
-    let found = after.clone().accepting(Second::Old, before);
+    let found = after.clone().accepting(SecondKeyRole::Old, before);
     let secure = |secrets| {
-        let made = Security::new(secrets, &settings.member, true, Given::default());
+        let made = ServerTls::new(secrets, &settings.member, true, OperatorCerts::default());
         made.expect("the keys are good")
     };
     let security = block_on(async {
         let any = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
-        let listening = Listening {
+        let listening = Listeners {
             peers: Listener::bind(any).await.expect("a port is free"),
             clients: Listener::bind(any).await.expect("a port is free"),
-            web: Web::listen(any, None).await.expect("a port is free"),
+            web: HttpListener::listen(any, None)
+                .await
+                .expect("a port is free"),
             has_tls: true,
-            given: Given::default(),
+            given: OperatorCerts::default(),
         };
         let secured = listening.secured(Some(secure(&found)), &after, &settings);
         secured.map(|(_, security)| security)
     });
     let security = security.expect("there is a runtime").expect("it starts");
     // This is the oldest authority whose certificates it accepts.
-    let named = |security: Security| security.keyring(&after, false).authority;
+    let named = |security: ServerTls| security.keyring(&after, false).authority;
     assert_eq!(named(security), named(secure(&after)));
 }
 

@@ -4,7 +4,7 @@ use super::beside;
 use serde::Deserialize;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use tenure_core::base::values::{Address, Span, bare};
+use tenure_core::base::values::{Address, ParsedDuration, bare};
 
 /// The default interval at which an unchanged state is repeated.
 const EVERY: Duration = Duration::from_secs(10);
@@ -150,7 +150,7 @@ impl WebhookFile {
 }
 
 fn interval(text: &str) -> Result<Duration, String> {
-    match Span::parse(text) {
+    match ParsedDuration::parse(text) {
         Ok(span) if span.has_unit() => Ok(Duration::from_millis(span.ms())),
         Ok(_) => Err("`every`: the unit is missing, as in \"10s\"".to_owned()),
         Err(error) => Err(format!("`every`: {error}")),

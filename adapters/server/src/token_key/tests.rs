@@ -1,11 +1,13 @@
-use super::{ACL, RotationStep, TokenKeyError, Wrong, load, make, parse, read, text as text_of};
+use super::{
+    ACL, KeyParseError, RotationStep, TokenKeyError, load, make, parse, read, text as text_of,
+};
 use crate::settings::TokenKey;
 use rustix::fs::{XattrFlags, getxattr, setxattr};
 use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::Path;
 use std::process::Command;
-use tenure_core::node::{Second, Secrets};
+use tenure_core::node::{SecondKeyRole, Secrets};
 
 /// The signal for a process that exceeds its file size limit.
 const SIGXFSZ: i32 = 25;
@@ -112,7 +114,7 @@ fn two_keys_are_read_and_what_is_wrong_is_named() {
     let folder = tempfile::tempdir().expect("there is room");
     let path = folder.path().join("token.key");
     let (first, second) = ("0f".repeat(32), "F0".repeat(32));
-    for (word, kind) in [("new", Second::New), ("old", Second::Old)] {
+    for (word, kind) in [("new", SecondKeyRole::New), ("old", SecondKeyRole::Old)] {
         let text = format!("\u{feff}{first}\r\n\r\n{second}  {word} \r\n\r\n");
         std::fs::write(&path, text).expect("there is room");
         let both = Secrets::new([0x0f; 32]).accepting(kind, [0xf0; 32]);
@@ -120,18 +122,18 @@ fn two_keys_are_read_and_what_is_wrong_is_named() {
         assert_eq!(parse(&text_of(&both)), Ok(both));
     }
     for (text, wrong) in [
-        (" \r\n".to_owned(), Wrong::Empty),
-        (format!("\nnew\n{first} old"), Wrong::Line(2)),
-        (format!("{first}\n\nnew"), Wrong::Second(3)),
-        (format!("{first}\n{second}"), Wrong::Second(2)),
-        (format!("{first}\n{second} ol"), Wrong::Second(2)),
+        (" \r\n".to_owned(), KeyParseError::Empty),
+        (format!("\nnew\n{first} old"), KeyParseError::Line(2)),
+        (format!("{first}\n\nnew"), KeyParseError::Second(3)),
+        (format!("{first}\n{second}"), KeyParseError::Second(2)),
+        (format!("{first}\n{second} ol"), KeyParseError::Second(2)),
         (
             format!("{first}\n{second} old\n{}", "00".repeat(32)),
-            Wrong::Many,
+            KeyParseError::Many,
         ),
         (
             format!("{first}\n{} new", first.to_uppercase()),
-            Wrong::Twice,
+            KeyParseError::Twice,
         ),
     ] {
         std::fs::write(&path, text).expect("there is room");
@@ -159,12 +161,12 @@ fn a_rotation_goes_step_by_step_and_leaves_the_file_to_its_readers() {
     is_refused(RotationStep::Swap);
     let added = take(RotationStep::Add).expect("there is one key");
     assert_eq!(added.token_key(), old.token_key());
-    assert_eq!(added.second(), Some(Second::New));
+    assert_eq!(added.second(), Some(SecondKeyRole::New));
     assert_eq!(take(RotationStep::Add).expect("it may be repeated"), added);
     // This would remove the new key.
     is_refused(RotationStep::Drop);
     let swapped = take(RotationStep::Swap).expect("there are two");
-    assert_eq!(swapped.second(), Some(Second::Old));
+    assert_eq!(swapped.second(), Some(SecondKeyRole::Old));
     assert_eq!(swapped.each().collect::<Vec<_>>(), {
         let mut before: Vec<_> = added.each().collect();
         before.reverse();

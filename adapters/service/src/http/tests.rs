@@ -6,9 +6,8 @@ use std::net::{Ipv4Addr, SocketAddr};
 use tenure_rt::net::{Listener, Stream};
 use tenure_rt::{block_on, spawn};
 
-/// How a mock server treats a request.
 #[derive(Clone, Copy)]
-enum Does {
+enum MockBehavior {
     /// Answers with this status and document.
     Says(u16, &'static str),
     /// Reads the request and closes the connection.
@@ -17,10 +16,11 @@ enum Does {
     Hangs,
 }
 
-const NO_QUORUM: Does = Does::Says(503, r#"{"code":"no-quorum","detail":"no quorum serves"}"#);
+const NO_QUORUM: MockBehavior =
+    MockBehavior::Says(503, r#"{"code":"no-quorum","detail":"no quorum serves"}"#);
 
 /// Starts a mock server that treats its requests in this order, and all further ones like the last.
-async fn server(does: &'static [Does]) -> String {
+async fn server(does: &'static [MockBehavior]) -> String {
     let any = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
     let listener = Listener::bind(any).await.expect("a port is free");
     let address = listener.local_addr().expect("it listens").to_string();
@@ -30,7 +30,7 @@ async fn server(does: &'static [Does]) -> String {
         for does in does.iter().chain(last) {
             let (incoming, _) = listener.accept().await;
             let caller = incoming.greet().await.expect("there is nothing to do");
-            if let Does::Hangs = does {
+            if let MockBehavior::Hangs = does {
                 hanging.push(caller);
             } else {
                 answer(caller, *does).await;
@@ -40,10 +40,10 @@ async fn server(does: &'static [Does]) -> String {
     address
 }
 
-async fn answer(mut caller: Stream, does: Does) {
+async fn answer(mut caller: Stream, does: MockBehavior) {
     let read = caller.read(&mut BytesMut::new()).await;
     assert!(read.is_ok_and(|read| read > 0), "it asks something");
-    if let Does::Says(status, document) = does {
+    if let MockBehavior::Says(status, document) = does {
         let text = format!("HTTP/1.1 {status} OK\r\n\r\n{document}");
         let written = caller.write_all(&mut BytesMut::from(text.as_bytes())).await;
         written.expect("it listens");
@@ -57,7 +57,7 @@ async fn ask(servers: Vec<String>, patience: Duration) -> Result<Value, Error> {
     service.ask(ask, patience).await
 }
 
-fn outcome(does: &'static [Does]) -> Outcome {
+fn outcome(does: &'static [MockBehavior]) -> Outcome {
     let patience = Duration::from_millis(300);
     let asked = block_on(async { ask(vec![server(does).await], patience).await });
     match asked.expect("the runtime starts") {
@@ -73,20 +73,23 @@ fn what_no_server_began_was_not_done() {
 
 #[test]
 fn what_may_have_been_done_stays_so() {
-    const UNKNOWN: Does = Does::Says(503, r#"{"code":"outcome-unknown"}"#);
-    const WAITS: Does = Does::Says(202, "{}");
-    assert_eq!(outcome(&[Does::HangsUp, NO_QUORUM]), Outcome::Unknown);
+    const UNKNOWN: MockBehavior = MockBehavior::Says(503, r#"{"code":"outcome-unknown"}"#);
+    const WAITS: MockBehavior = MockBehavior::Says(202, "{}");
+    assert_eq!(
+        outcome(&[MockBehavior::HangsUp, NO_QUORUM]),
+        Outcome::Unknown
+    );
     assert_eq!(outcome(&[UNKNOWN, NO_QUORUM]), Outcome::Unknown);
     assert_eq!(outcome(&[WAITS, NO_QUORUM]), Outcome::Unknown);
-    assert_eq!(outcome(&[NO_QUORUM, Does::Hangs]), Outcome::Unknown);
+    assert_eq!(outcome(&[NO_QUORUM, MockBehavior::Hangs]), Outcome::Unknown);
 }
 
 #[test]
 fn a_server_that_hangs_is_left_for_another_one() {
     let asked = block_on(async {
         let servers = vec![
-            server(&[Does::Hangs]).await,
-            server(&[Does::Says(200, "{}")]).await,
+            server(&[MockBehavior::Hangs]).await,
+            server(&[MockBehavior::Says(200, "{}")]).await,
         ];
         ask(servers, PATIENCE).await
     });
@@ -96,11 +99,11 @@ fn a_server_that_hangs_is_left_for_another_one() {
 /// Such a server has a quorum, but too few members for new locks. It goes on with waiting claims.
 #[test]
 fn a_claim_stays_where_it_waits_while_nothing_new_is_taken() {
-    const NOT_READY: Does = Does::Says(503, r#"{"code":"not-ready"}"#);
+    const NOT_READY: MockBehavior = MockBehavior::Says(503, r#"{"code":"not-ready"}"#);
     let asked = block_on(async {
         let servers = vec![
-            server(&[Does::Hangs, NOT_READY]).await,
-            server(&[Does::Says(200, "{}")]).await,
+            server(&[MockBehavior::Hangs, NOT_READY]).await,
+            server(&[MockBehavior::Says(200, "{}")]).await,
         ];
         ask(servers, SILENCE * 3 / 2).await
     });

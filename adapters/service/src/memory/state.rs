@@ -9,9 +9,9 @@ use tenure_core::base::ids::{Boot, NodeId, TicketId};
 use tenure_core::base::time::ClusterTime;
 use tenure_core::entry::{Entry, EntryKind};
 use tenure_core::machine::Machine;
-use tenure_core::node::{Proofs, Secrets};
+use tenure_core::node::{Secrets, TokenAuthority};
 use tenure_core::protocol::answer::{Answer, Event, Grant};
-use tenure_core::protocol::command::{Client, Command, CommandId, Operation, Validity};
+use tenure_core::protocol::command::{Command, CommandId, Operation, RetryIdentity, Validity};
 use tenure_core::protocol::log_codec;
 use tenure_rt::sync::oneshot;
 
@@ -24,7 +24,7 @@ pub(super) type AnswerSender = oneshot::Sender<Answer>;
 #[derive(Debug)]
 pub(super) struct InProcessState {
     pub(super) machine: Machine,
-    pub(super) proofs: Proofs,
+    pub(super) proofs: TokenAuthority,
     /// The time that a cluster would agree on.
     pub(super) now: ClusterTime,
     /// The number of the last command.
@@ -39,7 +39,7 @@ impl InProcessState {
         token_key[..8].copy_from_slice(&made.to_be_bytes());
         Self {
             machine: Machine::new(),
-            proofs: Proofs::new(&Secrets::new(token_key)),
+            proofs: TokenAuthority::new(&Secrets::new(token_key)),
             now: ClusterTime::ZERO,
             seq: 0,
             waiting: BTreeMap::new(),
@@ -97,7 +97,7 @@ impl InProcessState {
             validity: Validity::ALWAYS,
             zone: ZONE,
             principal: Bytes::new(),
-            client: Client::None,
+            client: RetryIdentity::None,
             command_id,
             operation,
         }

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use tenure_core::base::ids::{Incarnation, NodeId};
 use tenure_rt::{lock, run_blocking, sync};
 
-type Directories = BTreeMap<NodeId, Incarnation>;
+type PeerIncarnations = BTreeMap<NodeId, Incarnation>;
 
 /// Stores which data directory each member has, durably, or fails. After a restart a server needs
 /// this to refuse a member with another data directory, which has forgotten its promises.
@@ -15,11 +15,11 @@ pub type StorePeers = Box<dyn FnMut(&BTreeMap<NodeId, Incarnation>) -> io::Resul
 pub(super) struct PeersFile {
     /// Locked until a write has ended, also if its connection ends first.
     store: Arc<sync::Mutex<StorePeers>>,
-    stored: Arc<Mutex<Directories>>,
+    stored: Arc<Mutex<PeerIncarnations>>,
 }
 
 impl PeersFile {
-    pub(super) fn new(store: StorePeers, stored: Directories) -> Self {
+    pub(super) fn new(store: StorePeers, stored: PeerIncarnations) -> Self {
         Self {
             store: Arc::new(sync::Mutex::new(store)),
             stored: Arc::new(Mutex::new(stored)),
@@ -31,7 +31,7 @@ impl PeersFile {
     pub(super) async fn record(
         &self,
         peer: NodeId,
-        known: impl Fn() -> Directories,
+        known: impl Fn() -> PeerIncarnations,
     ) -> io::Result<()> {
         if !self.lacks(peer, &known()) {
             return Ok(());
@@ -44,7 +44,7 @@ impl PeersFile {
         run_blocking(move || (*store)(&known).map(|()| *lock(&stored) = known)).await?
     }
 
-    fn lacks(&self, peer: NodeId, known: &Directories) -> bool {
+    fn lacks(&self, peer: NodeId, known: &PeerIncarnations) -> bool {
         let directory = known.get(&peer);
         directory.is_some() && directory != lock(&self.stored).get(&peer)
     }

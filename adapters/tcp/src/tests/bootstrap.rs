@@ -2,7 +2,7 @@
 
 use super::{listen, test};
 use crate::bootstrap::{BootstrapError, found};
-use crate::peer_link::{self, First};
+use crate::peer_link::{self, FirstFrame};
 use bytes::BytesMut;
 use std::time::Duration;
 use tenure_core::base::ids::{ClusterId, Incarnation, NodeId};
@@ -10,7 +10,7 @@ use tenure_core::config::bootstrap::{
     Bootstrap, BootstrapMessage, BootstrapRecord, BootstrapStage, Founders,
 };
 use tenure_core::config::{Config, Member};
-use tenure_core::wire::peer::{self, Body, HelloRefusal};
+use tenure_core::wire::peer::{self, FrameBody, HelloRefusal};
 use tenure_rt::net::{Dialer, Listener};
 use tenure_rt::sync::watch;
 use tenure_rt::{JoinHandle, clock, spawn};
@@ -21,12 +21,12 @@ const TWO: NodeId = NodeId::new(2);
 const CLUSTER: ClusterId = ClusterId([1; 16]);
 
 /// Server 1 of two, with the result of the founding and its reports meanwhile.
-struct Seeker {
+struct FoundingServer {
     end: JoinHandle<Result<Founders, BootstrapError>>,
     waits: watch::Receiver<String>,
 }
 
-impl Seeker {
+impl FoundingServer {
     async fn waits_for(&mut self, messages: &str) {
         let says = self.waits.wait_for(|text| text.contains(messages));
         let said = clock::timeout(PATIENCE, says)
@@ -42,7 +42,7 @@ impl Seeker {
 }
 
 /// Server 1 of two. The test answers for the second one at the returned listener.
-async fn seeker() -> (Seeker, Listener) {
+async fn seeker() -> (FoundingServer, Listener) {
     let ((own, one), (other, two)) = (listen().await, listen().await);
     let member = |(node, peer)| Member {
         node,
@@ -62,16 +62,16 @@ async fn seeker() -> (Seeker, Listener) {
         )
         .await
     });
-    (Seeker { end, waits }, other)
+    (FoundingServer { end, waits }, other)
 }
 
 /// Answers the next question with the result of `answer`.
-async fn answer(listener: &Listener, answer: impl Fn(&BootstrapMessage) -> Body) {
+async fn answer(listener: &Listener, answer: impl Fn(&BootstrapMessage) -> FrameBody) {
     let (incoming, _) = listener.accept().await;
     let mut stream = incoming.greet().await.expect("there is nothing to do");
     let mut input = BytesMut::new();
     let heard = peer_link::hear_first(&mut stream, &mut input).await;
-    let First::Bootstrap(request) = heard.expect("it asks") else {
+    let FirstFrame::Bootstrap(request) = heard.expect("it asks") else {
         panic!("it has no cluster yet");
     };
     let header = peer::bootstrap_header(&request);
@@ -80,12 +80,12 @@ async fn answer(listener: &Listener, answer: impl Fn(&BootstrapMessage) -> Body)
 }
 
 /// The answer of server 2, which agrees to every question.
-fn agrees(request: &BootstrapMessage) -> Body {
+fn agrees(request: &BootstrapMessage) -> FrameBody {
     let stage = match &request.stage {
         BootstrapStage::Agreed(founders) => BootstrapStage::Agreed(founders.clone()),
         BootstrapStage::Alone | BootstrapStage::Founded(_) => BootstrapStage::Alone,
     };
-    Body::Bootstrap(BootstrapMessage {
+    FrameBody::Bootstrap(BootstrapMessage {
         node: request.to,
         to: request.node,
         incarnation: Incarnation::new(20),
@@ -136,14 +136,14 @@ fn a_server_refused_by_a_foreign_one_says_so_and_retries() {
 
 /// Refuses every question until the founding server reports these words.
 async fn refuse_until(
-    seeker: &mut Seeker,
+    seeker: &mut FoundingServer,
     messages: &str,
     other: &Listener,
     refusal: HelloRefusal,
 ) {
     let refuses = async {
         loop {
-            answer(other, |_| Body::Refused(refusal)).await;
+            answer(other, |_| FrameBody::Refused(refusal)).await;
         }
     };
     tenure_rt::select! { biased;
@@ -168,7 +168,7 @@ fn a_server_refused_by_its_own_cluster_exits() {
         ];
         for last in last_words {
             let (seeker, other) = seeker().await;
-            answer(&other, |_| Body::Refused(last)).await;
+            answer(&other, |_| FrameBody::Refused(last)).await;
             let Err(BootstrapError::Refused { me, refusal, .. }) = seeker.end().await else {
                 panic!("it goes on after {last}");
             };

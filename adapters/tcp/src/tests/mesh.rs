@@ -13,8 +13,10 @@ use tenure_core::config::{Change, Config, Member, Membership, Role};
 use tenure_core::node::input::Input;
 use tenure_core::node::output::Output;
 use tenure_core::replica::message::Message;
-use tenure_core::wire::peer::{self, Body, HelloRefusal, PeerHandshake};
-use tenure_host::{Host, HostError, HostOptions, Metrics, NodeSender, Steps, SyncMode, publish};
+use tenure_core::wire::peer::{self, FrameBody, HelloRefusal, PeerHandshake};
+use tenure_host::{
+    Host, HostError, HostOptions, Metrics, NodeInterface, NodeSender, SyncMode, publish,
+};
 use tenure_rt::net::{Dialer, Listener};
 use tenure_rt::{JoinHandle, clock, spawn};
 
@@ -24,7 +26,7 @@ mod rotation;
 /// configurations that a test provides.
 struct Echo(Arc<Mutex<Vec<String>>>, Arc<Mutex<Vec<Config>>>);
 
-impl Steps for Echo {
+impl NodeInterface for Echo {
     fn step(&mut self, _: HostTime, input: Input, out: &mut Vec<Output>) {
         let mut heard = self.0.lock().expect("no test panics in it");
         match input {
@@ -297,11 +299,11 @@ fn a_foreign_server_is_told_why_it_is_refused() {
         servers[0].wait_for("2 up", 1).await;
         let config = config(2, 7, &addresses);
         let handshake = PeerHandshake::new(config, Incarnation::new(5), Boot::new(1));
-        let hello = Body::Hello(handshake.hello(NodeId::new(1)));
+        let hello = FrameBody::Hello(handshake.hello(NodeId::new(1)));
         let message = peer::encode(&handshake.header(), &hello).to_bytes();
         let mut heard = says(&addresses[0], &message).await;
         let frame = peer::decode(&mut heard).expect("it is a frame");
-        let refused = Body::Refused(HelloRefusal::Cluster {
+        let refused = FrameBody::Refused(HelloRefusal::Cluster {
             expected: ClusterId([1; 16]),
             found: ClusterId([7; 16]),
         });
@@ -329,7 +331,7 @@ fn a_foreign_server_and_one_wrong_member_do_not_stop_a_server() {
             PeerHandshake::new(config(3, 7, &addresses), Incarnation::new(5), Boot::new(1));
         let three = start(&config(3, 1, &addresses), next(), 103);
         three.wait_for("2 up", 1).await;
-        let hello = Body::Hello(handshake.hello(NodeId::new(3)));
+        let hello = FrameBody::Hello(handshake.hello(NodeId::new(3)));
         let message = peer::encode(&handshake.header(), &hello).to_bytes();
         assert!(
             !says(&addresses[2], &message).await.is_empty(),
@@ -465,12 +467,12 @@ fn a_server_that_was_removed_while_it_was_away_hears_of_it() {
 
 /// How often data was to be stored, and the stored data, if there is space.
 #[derive(Default)]
-struct Page {
+struct StoredPeers {
     asked: usize,
     kept: Option<BTreeMap<NodeId, Incarnation>>,
 }
 
-fn store_on(page: Arc<Mutex<Page>>) -> StorePeers {
+fn store_on(page: Arc<Mutex<StoredPeers>>) -> StorePeers {
     Box::new(move |incarnations| {
         let mut page = page.lock().expect("no test panics in it");
         page.asked += 1;
@@ -487,7 +489,7 @@ fn no_peer_is_let_in_that_is_not_remembered_first() {
         let (listener_1, address_1) = listen().await;
         let (listener_2, address_2) = listen().await;
         let all = config(1, 1, &[address_1, address_2]);
-        let page = Arc::<Mutex<Page>>::default();
+        let page = Arc::<Mutex<StoredPeers>>::default();
         let look = || page.lock().expect("no test panics in it");
         let one = start_with(&all, listener_1, 101, store_on(Arc::clone(&page)));
         let two = start(&changed(&all, 2, &[]), listener_2, 102);
@@ -541,7 +543,7 @@ fn a_full_disk_keeps_out_no_peer_that_is_known() {
         let old = config(1, 1, &addresses[..2]);
         let arrives = observer(3, &addresses[2]);
         let seen_by = |me| changed(&old, me, std::slice::from_ref(&arrives));
-        let page = Arc::<Mutex<Page>>::default();
+        let page = Arc::<Mutex<StoredPeers>>::default();
         let look = || page.lock().expect("no test panics in it");
         look().kept = Some(BTreeMap::new());
         let one = start_with(&seen_by(1), next(), 101, store_on(Arc::clone(&page)));

@@ -10,17 +10,19 @@ use tenure_core::base::ids::{ClusterId, NodeId, RequestId, Slot};
 use tenure_core::base::time::HostTime;
 use tenure_core::config::{Config, KeyHash, Member, Principal, Unauthenticated};
 use tenure_core::node::Secrets;
-use tenure_core::node::input::{Ask, Input, Query};
+use tenure_core::node::input::{ClientRequest, Input, Query};
 use tenure_core::node::output::{Failure, Output, Reply};
-use tenure_core::protocol::command::Client;
+use tenure_core::protocol::command::RetryIdentity;
 use tenure_core::protocol::key::Key;
 use tenure_core::replica::message::Message;
-use tenure_core::wire::client::{ClientConnection, Heard, ServerMessage, opcodes};
+use tenure_core::wire::client::{ClientConnection, Response, ServerMessage, opcodes};
 use tenure_core::wire::codes;
-use tenure_host::{Host, HostOptions, Metrics, NodeSender, Peers, Steps, SyncMode, publish};
+use tenure_host::{
+    Host, HostOptions, Metrics, NodeInterface, NodeSender, Peers, SyncMode, publish,
+};
 use tenure_rt::connection_limit::ConnectionLimit;
 use tenure_rt::net::{Dialer, Listener, OnLoopback, Stream};
-use tenure_rt::tls::{Authorities, Connector, Given, OwnCertificate, Port, TlsAcceptor};
+use tenure_rt::tls::{Authorities, Connector, LocalCertificate, OperatorCerts, Port, TlsAcceptor};
 use tenure_rt::{clock, spawn};
 
 /// The only API key that the script accepts.
@@ -36,10 +38,10 @@ struct Script {
     in_round: usize,
 }
 
-impl Steps for Script {
+impl NodeInterface for Script {
     fn step(&mut self, _: HostTime, input: Input, out: &mut Vec<Output>) {
         match input {
-            Input::Request { tag, request } if request.ask == Ask::Servers => {
+            Input::Request { tag, request } if request.ask == ClientRequest::Servers => {
                 let reply = Reply::Servers {
                     nodes: vec![NodeId::new(1)],
                     leader: Some(NodeId::new(1)),
@@ -48,7 +50,7 @@ impl Steps for Script {
                 };
                 out.push(Output::Reply { tag, reply });
             }
-            Input::Request { tag, request } if request.ask == Ask::Me => {
+            Input::Request { tag, request } if request.ask == ClientRequest::Me => {
                 let reply = match request.principal {
                     Principal::Key(hash) if hash != KeyHash::of(API_KEY) => {
                         Reply::Failed(Failure::Unauthenticated(Unauthenticated::UnknownKey))
@@ -76,9 +78,9 @@ impl Steps for Script {
     }
 }
 
-struct Alone;
+struct NoPeers;
 
-impl Peers for Alone {
+impl Peers for NoPeers {
     fn send(&mut self, _: NodeId, _: &Message) {}
     fn flush(&mut self) {}
 }
@@ -108,7 +110,7 @@ async fn serve((listener, address): (Listener, String), patience: Duration) -> S
     let host = Host::new(
         node.clone(),
         NoLog,
-        Alone,
+        NoPeers,
         inbox,
         HostOptions {
             me,
@@ -153,11 +155,11 @@ impl Connection {
         this
     }
 
-    async fn ask(&mut self, asks: &[(u128, Ask)]) {
+    async fn ask(&mut self, asks: &[(u128, ClientRequest)]) {
         let mut out = BytesMut::new();
         for (id, ask) in asks {
             let id = RequestId::new(*id);
-            self.caller.ask(id, &Client::None, ask, &mut out);
+            self.caller.ask(id, &RetryIdentity::None, ask, &mut out);
         }
         self.stream.write_all(&mut out).await.expect("it reads");
     }
@@ -179,7 +181,7 @@ impl Connection {
         );
     }
 
-    async fn heard(&mut self) -> Heard {
+    async fn heard(&mut self) -> Response {
         let heard = async {
             loop {
                 let heard = self.caller.read(&mut self.input).expect("it is an answer");
@@ -196,9 +198,9 @@ impl Connection {
 }
 
 /// A query that the script never answers.
-fn unanswered() -> Ask {
+fn unanswered() -> ClientRequest {
     let key = Key::from_path("a").expect("it is a name");
-    Ask::Read(Query::Inspect { key })
+    ClientRequest::Read(Query::Inspect { key })
 }
 
 #[test]
@@ -206,7 +208,8 @@ fn requests_are_answered_each_under_its_own_name() {
     test(async {
         let server = start().await;
         let mut connection = Connection::new(&server).await;
-        let asks: Vec<(u128, Ask)> = (1..=500).map(|id| (id, Ask::Servers)).collect();
+        let asks: Vec<(u128, ClientRequest)> =
+            (1..=500).map(|id| (id, ClientRequest::Servers)).collect();
         connection.ask(&asks).await;
         for (id, _) in asks {
             let heard = connection.heard().await;
@@ -225,7 +228,7 @@ fn the_node_hears_that_a_client_went_away() {
         let server = start().await;
         let mut connection = Connection::new(&server).await;
         connection
-            .ask(&[(1, unanswered()), (2, Ask::Servers)])
+            .ask(&[(1, unanswered()), (2, ClientRequest::Servers)])
             .await;
         assert_eq!(connection.heard().await.id, RequestId::new(2));
         drop(connection);
@@ -269,7 +272,7 @@ fn a_declared_length_of_4_gib_is_answered_and_closed() {
         };
         assert_eq!(rejection.code, codes::TOO_LONG.number);
         // Other clients are still served.
-        connection.ask(&[(5, Ask::Servers)]).await;
+        connection.ask(&[(5, ClientRequest::Servers)]).await;
         assert_eq!(connection.heard().await.id, RequestId::new(5));
     });
 }
@@ -279,11 +282,15 @@ fn authority(byte: u8) -> Authorities {
 }
 
 /// A server with TLS that accepts the certificates of `company`.
-async fn secure(ours: &Authorities, company: &Authorities, patience: Duration) -> (Server, Given) {
-    let given = Given::default();
+async fn secure(
+    ours: &Authorities,
+    company: &Authorities,
+    patience: Duration,
+) -> (Server, OperatorCerts) {
+    let given = OperatorCerts::default();
     let believed = given.believe(company.pem().as_bytes(), b"");
     believed.expect("it is an authority");
-    let me = OwnCertificate::server(ours, Vec::new()).expect("the key is good");
+    let me = LocalCertificate::server(ours, Vec::new()).expect("the key is good");
     let (listener, address) = listen().await;
     let tls = TlsAcceptor::new(&me, &given, Port::Clients);
     let listener = listener.with_tls(Some(tls));
@@ -292,7 +299,7 @@ async fn secure(ours: &Authorities, company: &Authorities, patience: Duration) -
 
 /// Connects to a server of `ours` with a certificate of `owner`, or without one.
 async fn connect(server: &Server, ours: &Authorities, owner: Option<&Authorities>) -> Connection {
-    let owner = owner.map(|of| OwnCertificate::root(of).expect("the key is good"));
+    let owner = owner.map(|of| LocalCertificate::root(of).expect("the key is good"));
     let connector = Connector::new(ours.id(), owner.as_ref());
     Connection::by(&Dialer::with(connector, OnLoopback::Tls), server).await
 }
@@ -316,7 +323,7 @@ fn a_client_that_does_not_authenticate_loses_its_connection_slot() {
         connect(None).await.closed().await;
         guesser.closed().await;
         for known in [&mut operator, &mut owner, &mut user] {
-            known.ask(&[(1, Ask::Servers)]).await;
+            known.ask(&[(1, ClientRequest::Servers)]).await;
             assert!(matches!(
                 known.heard().await.message,
                 ServerMessage::Servers { .. }
@@ -334,7 +341,7 @@ fn a_connection_ends_at_once_with_the_certificate_of_its_client() {
         let mut operator = connect(&server, &ours, Some(&ours)).await;
         let mut owner = connect(&server, &ours, Some(&company)).await;
         for known in [&mut operator, &mut owner] {
-            known.ask(&[(1, Ask::Servers)]).await;
+            known.ask(&[(1, ClientRequest::Servers)]).await;
             assert!(matches!(
                 known.heard().await.message,
                 ServerMessage::Servers { .. }
@@ -342,7 +349,7 @@ fn a_connection_ends_at_once_with_the_certificate_of_its_client() {
         }
         given.believe(b"", b"").expect("it is nothing");
         owner.closed().await;
-        operator.ask(&[(2, Ask::Servers)]).await;
+        operator.ask(&[(2, ClientRequest::Servers)]).await;
         assert!(matches!(
             operator.heard().await.message,
             ServerMessage::Servers { .. }
@@ -356,8 +363,10 @@ fn a_client_with_a_full_socket_lets_the_node_run() {
         let server = start().await;
         let mut client = Connection::new(&server).await;
         let key = Key::from_text(&format!("{{a=\"{}\"}}", "x".repeat(4_000))).expect("it is a key");
-        let inspect = |id| (id, Ask::Read(Query::Inspect { key: key.clone() }));
-        let asks = (1..=200).map(inspect).chain([(201, Ask::Servers)]);
+        let inspect = |id| (id, ClientRequest::Read(Query::Inspect { key: key.clone() }));
+        let asks = (1..=200)
+            .map(inspect)
+            .chain([(201, ClientRequest::Servers)]);
         client.ask(&asks.collect::<Vec<_>>()).await;
         assert_eq!(client.heard().await.id, RequestId::new(201));
         let rounds = tenure_rt::lock(&server.node.rounds);

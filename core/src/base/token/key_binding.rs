@@ -42,7 +42,7 @@ pub struct Bound {
 
 /// The signed action with its arguments. A signature is valid for exactly one of them.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Act<'a> {
+pub enum SignedAction<'a> {
     /// Release a grant, or one entry of it.
     Release {
         /// Whether all entries end.
@@ -62,7 +62,7 @@ pub enum Act<'a> {
     Fail,
 }
 
-impl fmt::Display for Act<'_> {
+impl fmt::Display for SignedAction<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Release { all: false } => f.write_str("release"),
@@ -91,7 +91,12 @@ impl PublicKey {
     }
 
     /// Whether `signature` is by this key, for this action on the grant of this token.
-    pub fn has_signed(&self, act: Act<'_>, token: &TokenText, signature: &Signature) -> bool {
+    pub fn has_signed(
+        &self,
+        act: SignedAction<'_>,
+        token: &TokenText,
+        signature: &Signature,
+    ) -> bool {
         self.has_signed_bytes(message(act, token).as_bytes(), signature)
     }
 
@@ -139,7 +144,7 @@ impl PrivateKey {
     }
 
     /// Signs this action on the grant of this token.
-    pub fn sign(&self, act: Act<'_>, token: &TokenText) -> Signature {
+    pub fn sign(&self, act: SignedAction<'_>, token: &TokenText) -> Signature {
         self.sign_bytes(message(act, token).as_bytes())
     }
 }
@@ -152,7 +157,7 @@ impl fmt::Debug for PrivateKey {
 
 /// The signed text, such as `release 20481.<token>.<key>`. The token belongs to one grant of one
 /// cluster.
-fn message(act: Act<'_>, token: &TokenText) -> Box<str> {
+fn message(act: SignedAction<'_>, token: &TokenText) -> Box<str> {
     format!("{act} {token}").into()
 }
 
@@ -209,12 +214,12 @@ fn mac(key: &[u8; 32], domain: &[u8], bytes: &[u8]) -> Hmac<Sha256> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Act, PrivateKey, PublicKey, Signature};
+    use super::{PrivateKey, PublicKey, Signature, SignedAction};
     use crate::base::ids::{Fence, RequestId};
     use crate::base::token::{Token, TokenText};
     use alloc::string::ToString;
 
-    const RELEASE: Act<'_> = Act::Release { all: false };
+    const RELEASE: SignedAction<'_> = SignedAction::Release { all: false };
 
     /// The key of RFC 8032, §7.1, test 1. The signed messages are our own.
     const SEED: &str = "9d61b19deffd5a60ba844af492ec2cc44449c5697b326919703bac031cae7f60";
@@ -239,7 +244,7 @@ mod tests {
         let signature = key.sign(RELEASE, &token);
         let signed = |act, token: &TokenText| key.public().has_signed(act, token, &signature);
         assert!(signed(RELEASE, &token));
-        assert!(!signed(Act::Renew(None), &token));
+        assert!(!signed(SignedAction::Renew(None), &token));
         let fence = Fence::new(8);
         assert!(!signed(RELEASE, &TokenText { fence, ..token }));
         let other = PrivateKey::new([3; 32]).public();

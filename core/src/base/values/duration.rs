@@ -4,14 +4,14 @@ use super::bare;
 
 /// A duration, and whether it was written with a unit.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Span {
+pub struct ParsedDuration {
     ms: u64,
     has_unit: bool,
 }
 
 /// Why a text is not a valid duration.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
-pub enum SpanError {
+pub enum DurationError {
     /// The text has another form.
     #[error("expected a duration, such as 250ms, 30s, 5m, 2h, 7d or 1w")]
     Form,
@@ -49,10 +49,10 @@ const UNITS: [(&[&str], u64); 7] = [
     (&["y", "year", "years"], 365 * DAY_MS),
 ];
 
-impl Span {
+impl ParsedDuration {
     /// Reads a number with a unit, or several of them, as in `1m30s`. A number without a unit
     /// counts milliseconds.
-    pub fn parse(text: &str) -> Result<Self, SpanError> {
+    pub fn parse(text: &str) -> Result<Self, DurationError> {
         let mut rest = bare(text);
         let (mut ms, mut has_unit) = (0_u64, false);
         loop {
@@ -61,11 +61,11 @@ impl Span {
             let scale = match unit {
                 "" if !has_unit => 1,
                 // For systemd and others, `M` is a month.
-                "M" => return Err(SpanError::Month),
-                _ => unit_ms(unit).ok_or(SpanError::Form)?,
+                "M" => return Err(DurationError::Month),
+                _ => unit_ms(unit).ok_or(DurationError::Form)?,
             };
             let more = scaled(number, scale)?;
-            ms = ms.checked_add(more).ok_or(SpanError::TooLong)?;
+            ms = ms.checked_add(more).ok_or(DurationError::TooLong)?;
             has_unit |= !unit.is_empty();
             if behind.is_empty() {
                 let is_zero = number.bytes().all(|digit| matches!(digit, b'0' | b'.'));
@@ -73,7 +73,7 @@ impl Span {
                 return Ok(Self { ms, has_unit });
             }
             if !has_unit {
-                return Err(SpanError::Form);
+                return Err(DurationError::Form);
             }
             rest = behind.trim_start();
         }
@@ -115,18 +115,18 @@ fn split(text: &str, is_of_it: fn(char) -> bool) -> (&str, &str) {
 }
 
 /// Returns `number` times `scale`, in whole milliseconds. Drops fractions of a millisecond.
-fn scaled(number: &str, scale: u64) -> Result<u64, SpanError> {
+fn scaled(number: &str, scale: u64) -> Result<u64, DurationError> {
     let (whole, part) = number.split_once('.').unwrap_or((number, "0"));
     if whole.is_empty() || part.is_empty() || part.contains('.') {
-        return Err(SpanError::Form);
+        return Err(DurationError::Form);
     }
-    let whole: u64 = whole.parse().map_err(|_| SpanError::TooLong)?;
+    let whole: u64 = whole.parse().map_err(|_| DurationError::TooLong)?;
     let mut part_ms = 0;
     let mut place = scale;
     for digit in part.chars().filter_map(|digit| digit.to_digit(10)) {
         place /= 10;
         part_ms += place * u64::from(digit);
     }
-    let whole_ms = whole.checked_mul(scale).ok_or(SpanError::TooLong)?;
-    whole_ms.checked_add(part_ms).ok_or(SpanError::TooLong)
+    let whole_ms = whole.checked_mul(scale).ok_or(DurationError::TooLong)?;
+    whole_ms.checked_add(part_ms).ok_or(DurationError::TooLong)
 }

@@ -1,6 +1,6 @@
 use super::{
-    Address, AddressError, PathError, Span, SpanError, TextError, bare, check_path, flag,
-    may_be_secret, number, text,
+    Address, AddressError, DurationError, ParsedDuration, PathError, TextError, bare, check_path,
+    flag, may_be_secret, number, text,
 };
 use alloc::format;
 use alloc::string::ToString;
@@ -111,22 +111,30 @@ fn a_time_has_a_unit_or_is_milliseconds() {
         ("18446744073709551615", u64::MAX),
     ];
     for (text, ms) in good {
-        assert_eq!(Span::parse(text).map(Span::ms), Ok(ms), "{text}");
+        assert_eq!(
+            ParsedDuration::parse(text).map(ParsedDuration::ms),
+            Ok(ms),
+            "{text}"
+        );
     }
-    assert_eq!(Span::parse("1M"), Err(SpanError::Month));
-    let form = SpanError::Form;
+    assert_eq!(ParsedDuration::parse("1M"), Err(DurationError::Month));
+    let form = DurationError::Form;
     for text in [
         "", "banana", "s", "-5s", "+5s", "1mo", "1..5s", ".5s", "5.", "1s30", "1 30s", "1e3",
         "PT30S", "0:30", "١s", "1,5s",
     ] {
-        assert_eq!(Span::parse(text), Err(form), "{text}");
+        assert_eq!(ParsedDuration::parse(text), Err(form), "{text}");
     }
     for text in [
         "18446744073709551616",
         "18446744073709551615s",
         "300000000000000000h",
     ] {
-        assert_eq!(Span::parse(text), Err(SpanError::TooLong), "{text}");
+        assert_eq!(
+            ParsedDuration::parse(text),
+            Err(DurationError::TooLong),
+            "{text}"
+        );
     }
 }
 
@@ -142,12 +150,12 @@ fn a_small_number_without_a_unit_may_be_seconds() {
         ("30ms", false),
     ] {
         assert_eq!(
-            Span::parse(text).unwrap().may_be_seconds(),
+            ParsedDuration::parse(text).unwrap().may_be_seconds(),
             may_be,
             "{text}"
         );
     }
-    assert!(!Span::parse("30000").unwrap().has_unit());
+    assert!(!ParsedDuration::parse("30000").unwrap().has_unit());
 }
 
 #[test]
@@ -249,7 +257,7 @@ proptest! {
         if let Ok(address) = Address::parse(&text) {
             prop_assert_eq!(address.to_string().len(), text.len());
         }
-        let _read = (Span::parse(&text), Address::meant(&text), check_path(&text), flag(&text));
-        prop_assert_eq!(Span::parse(&format!("{number}s")).map(Span::ms), Ok(number * 1_000));
+        let _read = (ParsedDuration::parse(&text), Address::meant(&text), check_path(&text), flag(&text));
+        prop_assert_eq!(ParsedDuration::parse(&format!("{number}s")).map(ParsedDuration::ms), Ok(number * 1_000));
     }
 }

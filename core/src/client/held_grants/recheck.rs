@@ -3,7 +3,7 @@
 use super::super::{Client, Loss, lease_validity};
 use crate::base::ids::Fence;
 use crate::base::time::HostTime;
-use crate::protocol::command::Life;
+use crate::protocol::command::Lifetime;
 use crate::query::Verdict;
 use core::time::Duration;
 
@@ -42,9 +42,9 @@ impl Client {
         };
         (hold.renewing, hold.renew_at) = (None, self.now);
         match hold.life {
-            Life::Session => self.session_in_doubt(),
-            Life::Lease { .. } => hold.is_unsure = !hold.renews,
-            Life::Static | Life::Fixed { .. } => hold.is_unsure = true,
+            Lifetime::Session => self.session_in_doubt(),
+            Lifetime::Lease { .. } => hold.is_unsure = !hold.renews,
+            Lifetime::Static | Lifetime::Fixed { .. } => hold.is_unsure = true,
         }
         self.wake_by(self.now);
     }

@@ -1,7 +1,7 @@
 //! Takes over what a resumed session has.
 
 use super::super::{Client, lease_validity};
-use super::OwnGrant;
+use super::HeldGrant;
 use crate::base::time::HostTime;
 use crate::node::input::Token;
 use crate::query::SessionContents;
@@ -25,10 +25,10 @@ impl Client {
             let ends_early = grant.remaining_ms.filter(|left| *left < of.remaining_ms);
             let end =
                 ends_early.map(|left| lease_validity::until(sent, Duration::from_millis(left)));
-            let hold = OwnGrant {
+            let hold = HeldGrant {
                 last: self.last_of(grant.fence).or(end),
                 entries: usize::try_from(grant.entered).unwrap_or(usize::MAX),
-                ..OwnGrant::of(grant, *token)
+                ..HeldGrant::of(grant, *token)
             };
             self.holds.insert(grant.fence, hold);
         }

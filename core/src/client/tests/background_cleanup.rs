@@ -15,8 +15,8 @@ fn released() -> Reply {
 /// A client that holds a lock which only a release ends.
 fn holder() -> World {
     let mut world = World::plain();
-    world.want(acquire(Life::Static, 0));
-    world.answer(&granted(Life::Static));
+    world.want(acquire(Lifetime::Static, 0));
+    world.answer(&granted(Lifetime::Static));
     world.take_heard();
     world
 }
@@ -35,7 +35,7 @@ pub(super) fn servers_are_back(world: &mut World) {
 fn a_release_comes_to_a_server_though_its_user_left_before_there_was_one() {
     let mut world = holder();
     servers_are_away(&mut world);
-    let call = world.want(Want::Ask(Ask::release(proof(None))));
+    let call = world.want(ClientCall::Ask(ClientRequest::release(proof(None))));
     world.step(Input::Abandon { call });
     assert!(!world.client.is_settled());
     world.pass(600_000);
@@ -48,7 +48,7 @@ fn a_release_comes_to_a_server_though_its_user_left_before_there_was_one() {
 fn a_release_continues_after_its_caller_got_a_timeout() {
     let mut world = holder();
     servers_are_away(&mut world);
-    let call = world.want(Want::Release { fence: FENCE });
+    let call = world.want(ClientCall::Release { fence: FENCE });
     world.pass(30_000);
     let may_yet = Failed::TimedOut { sent: true };
     assert_eq!(failed(&world, call), Some(&may_yet));
@@ -66,9 +66,9 @@ fn a_release_continues_after_its_caller_got_a_timeout() {
 fn however_much_is_asked_a_lock_can_be_given_back() {
     let mut world = holder();
     for _ in 0..CALLS_MAX {
-        world.want(Want::Ask(Ask::Servers));
+        world.want(ClientCall::Ask(ClientRequest::Servers));
     }
-    let call = world.want(Want::Release { fence: FENCE });
+    let call = world.want(ClientCall::Release { fence: FENCE });
     assert_eq!(failed(&world, call), None);
     assert_eq!(world.client.belief(FENCE), None);
     assert_eq!(world.asked_for(is_release).len(), 1);
@@ -77,7 +77,7 @@ fn however_much_is_asked_a_lock_can_be_given_back() {
         fence: other,
         ..proof(None)
     };
-    let call = world.want(Want::Ask(Ask::release(foreign)));
+    let call = world.want(ClientCall::Ask(ClientRequest::release(foreign)));
     assert_eq!(
         failed(&world, call),
         Some(&Failed::Busy),
@@ -89,31 +89,31 @@ fn however_much_is_asked_a_lock_can_be_given_back() {
 fn a_session_that_was_closed_while_no_server_was_there_is_closed_later() {
     let mut world = World::session();
     servers_are_away(&mut world);
-    let call = world.want(Want::CloseSession);
+    let call = world.want(ClientCall::CloseSession);
     world.step(Input::Abandon { call });
     world.pass(40_000);
     servers_are_back(&mut world);
     world.answer(&Reply::Resumed);
-    let asked: Vec<Ask> = world
+    let asked: Vec<ClientRequest> = world
         .asked
         .iter()
         .map(|asked| asked.request.ask.clone())
         .collect();
     assert_eq!(
         asked,
-        [Ask::CloseSession { session: SESSION }],
+        [ClientRequest::CloseSession { session: SESSION }],
         "nothing keeps it alive"
     );
     let session = SESSION;
     // A new claim in the meantime belongs to the next session.
-    world.want(acquire(Life::Session, 0));
+    world.want(acquire(Lifetime::Session, 0));
     assert_eq!(world.asked.len(), 1);
     world.answer(&decided(Answer::SessionClosed { session }, None));
     let asked = world.answer(&opened()).ask;
-    assert!(matches!(asked, Ask::OpenSession { .. }));
+    assert!(matches!(asked, ClientRequest::OpenSession { .. }));
     assert!(is_claim(&world.asked[0].request.ask));
     world.pass(3_400);
-    let is_kept = |ask: &Ask| matches!(ask, Ask::KeepAlive { .. });
+    let is_kept = |ask: &ClientRequest| matches!(ask, ClientRequest::KeepAlive { .. });
     assert_eq!(
         world.asked_for(is_kept).len(),
         1,
@@ -124,7 +124,7 @@ fn a_session_that_was_closed_while_no_server_was_there_is_closed_later() {
 /// The server that got the claim may have granted it, and no one else would ever release it.
 #[test]
 fn after_an_outage_a_claim_that_was_given_up_is_settled_before_the_next_one() {
-    for life in [Life::Session, Life::Static] {
+    for life in [Lifetime::Session, Lifetime::Static] {
         let mut world = World::session();
         world.want(acquire(life, 60_000));
         let first = world.asked[0].request.client;
@@ -132,10 +132,10 @@ fn after_an_outage_a_claim_that_was_given_up_is_settled_before_the_next_one() {
         world.pass(300_000);
         let again = world.want(acquire(life, 0));
         let other = Acquire::of(
-            Parts::one(Key::from_path("other").unwrap(), Mode::Exclusive),
+            LockSet::one(Key::from_path("other").unwrap(), Mode::Exclusive),
             life,
         );
-        world.want(Want::Acquire {
+        world.want(ClientCall::Acquire {
             acquire: other,
             renew: true,
         });
@@ -152,7 +152,7 @@ fn after_an_outage_a_claim_that_was_given_up_is_settled_before_the_next_one() {
             seq_of(&first),
             "the same request"
         );
-        let Ask::Acquire(settled) = &claims[0].request.ask else {
+        let ClientRequest::Acquire(settled) = &claims[0].request.ask else {
             panic!("a claim")
         };
         assert_eq!(settled.wait_ms, 0, "the retry must not be queued");
@@ -161,7 +161,7 @@ fn after_an_outage_a_claim_that_was_given_up_is_settled_before_the_next_one() {
         world.asked.remove(0); // the claim itself
         for what in ["at once", "also on the next connection"] {
             let asked = world.asked.iter().map(|one| &one.request.ask);
-            let asked: Vec<&Ask> = asked.collect();
+            let asked: Vec<&ClientRequest> = asked.collect();
             let release = asked.iter().position(|ask| is_release(ask));
             let claim = asked.iter().position(|ask| names(ask, &path()));
             assert!(release.is_some() && claim > release, "{what}: {asked:?}");
@@ -173,13 +173,13 @@ fn after_an_outage_a_claim_that_was_given_up_is_settled_before_the_next_one() {
     }
 }
 
-fn names(ask: &Ask, key: &Key) -> bool {
-    matches!(ask, Ask::Acquire(acquire) if acquire.parts.of(key).is_some())
+fn names(ask: &ClientRequest, key: &Key) -> bool {
+    matches!(ask, ClientRequest::Acquire(acquire) if acquire.parts.of(key).is_some())
 }
 
-fn seq_of(client: &command::Client) -> u64 {
+fn seq_of(client: &command::RetryIdentity) -> u64 {
     match client {
-        command::Client::Session { seq, .. } => seq.get(),
+        command::RetryIdentity::Session { seq, .. } => seq.get(),
         other => panic!("{other:?}"),
     }
 }
@@ -188,12 +188,12 @@ fn seq_of(client: &command::Client) -> u64 {
 #[test]
 fn a_wait_in_a_session_is_ended_by_the_session() {
     let mut world = World::session();
-    let call = world.want(acquire(Life::Session, 60_000));
+    let call = world.want(acquire(Lifetime::Session, 60_000));
     let claim = world.asked.remove(0).number;
     world.reply(claim, &queued());
     world.step(Input::Abandon { call });
     let cancel = world.asked.remove(0).request;
-    assert_eq!(cancel.ask, Ask::Cancel { ticket: TICKET });
+    assert_eq!(cancel.ask, ClientRequest::Cancel { ticket: TICKET });
     assert_eq!(seq_of(&cancel.client), 2);
 }
 
@@ -202,15 +202,15 @@ fn a_cancelled_claim_without_a_final_answer_does_not_block_its_lock() {
     let cancelled = decided(Answer::Cancelled { ticket: TICKET }, None);
     for reply in [cancelled, refused(Refusal::NoSuchTicket)] {
         let mut world = World::plain();
-        let call = world.want(acquire(Life::Static, 60_000));
+        let call = world.want(acquire(Lifetime::Static, 60_000));
         world.answer(&queued());
         world.step(Input::Abandon { call });
         world.answer(&reply);
-        let again = world.want(acquire(Life::Static, 0));
+        let again = world.want(acquire(Lifetime::Static, 0));
         world.pass(world.client.settings.share().as_millis() as u64);
         assert_eq!(world.servers.len(), 2, "the next server is asked");
         world.answer(&refused(Refusal::Cancelled));
-        world.answer(&granted(Life::Static));
+        world.answer(&granted(Lifetime::Static));
         assert!(world.heard.iter().any(|output| is_ok(output, again)));
     }
 }
@@ -223,10 +223,10 @@ fn as_many_waits_as_a_session_can_have_are_all_ended() {
         let key = Key::from_path(&format!("k/{number}")).unwrap();
         let acquire = Acquire {
             wait_ms: 60_000,
-            ..Acquire::of(Parts::one(key, Mode::Exclusive), Life::Session)
+            ..Acquire::of(LockSet::one(key, Mode::Exclusive), Lifetime::Session)
         };
         let renew = true;
-        calls.push(world.want(Want::Acquire { acquire, renew }));
+        calls.push(world.want(ClientCall::Acquire { acquire, renew }));
     }
     let claims = core::mem::take(&mut world.asked);
     for (ticket, claim) in (1..).map(TicketId::new).zip(&claims) {
@@ -243,7 +243,7 @@ fn as_many_waits_as_a_session_can_have_are_all_ended() {
     let mut ended = 0;
     while !world.asked.is_empty() {
         let asked = world.asked.remove(0);
-        let Ask::Cancel { ticket } = asked.request.ask else {
+        let ClientRequest::Cancel { ticket } = asked.request.ask else {
             panic!("{asked:?}")
         };
         let of = usize::try_from(ticket.get()).unwrap();
@@ -258,9 +258,9 @@ fn as_many_waits_as_a_session_can_have_are_all_ended() {
 #[test]
 fn a_conversion_that_was_given_up_is_known_in_the_end() {
     let mut world = holder();
-    let call = world.want(Want::Convert {
+    let call = world.want(ClientCall::Convert {
         fence: FENCE,
-        parts: Parts::one(path(), Mode::Exclusive),
+        parts: LockSet::one(path(), Mode::Exclusive),
         wait_ms: 0,
     });
     world.step(Input::Abandon { call });
@@ -270,12 +270,12 @@ fn a_conversion_that_was_given_up_is_known_in_the_end() {
     servers_are_back(&mut world);
     let became = Grant {
         fence: Fence::new(18),
-        ..grant(Life::Static)
+        ..grant(Lifetime::Static)
     };
     let asked = world.answer(&decided(Answer::Granted(became), Some(TOKEN)));
-    assert!(matches!(asked.ask, Ask::Convert(_)));
+    assert!(matches!(asked.ask, ClientRequest::Convert(_)));
     let fences = world.asked.iter().map(|asked| match &asked.request.ask {
-        Ask::Release { proof, .. } => proof.fence.get(),
+        ClientRequest::Release { proof, .. } => proof.fence.get(),
         other => panic!("{other:?}"),
     });
     assert_eq!(fences.collect::<Vec<_>>(), [17, 18]);
@@ -294,14 +294,17 @@ fn what_proves_a_grant_of_a_lost_session_is_asked_outside_of_the_next_one() {
         ..Write::on(path())
     };
     let of_lost = proof(Some(SESSION));
-    world.want(Want::Ask(Ask::Write {
+    world.want(ClientCall::Ask(ClientRequest::Write {
         write: Box::new(write),
         proof: Some(of_lost.clone()),
     }));
     let to = TICKET;
-    world.want(Want::Ask(Ask::Transfer { proof: of_lost, to }));
+    world.want(ClientCall::Ask(ClientRequest::Transfer {
+        proof: of_lost,
+        to,
+    }));
     let clients = world.asked.iter().map(|asked| asked.request.client);
-    let is_named = |client| matches!(client, command::Client::Key(_));
+    let is_named = |client| matches!(client, command::RetryIdentity::Key(_));
     assert_eq!(clients.filter(|client| is_named(*client)).count(), 2);
 }
 

@@ -25,8 +25,8 @@ fn holder() -> World {
     world.answer(&opened());
     // This connection may not be the one that opened the session.
     world.answer(&kept());
-    world.want(acquire(Life::Session, 0));
-    world.answer(&granted_in_session(Life::Session));
+    world.want(acquire(Lifetime::Session, 0));
+    world.answer(&granted_in_session(Lifetime::Session));
     world.take_heard();
     world
 }
@@ -41,7 +41,7 @@ fn a_holder_keeps_its_lock_while_the_server_answers() {
     }
     let jeopardy = Output::Grant {
         fence: FENCE,
-        news: News::Jeopardy,
+        news: GrantEvent::Jeopardy,
     };
     assert!(!world.take_heard().contains(&jeopardy));
     world.is_deaf = true;
@@ -66,7 +66,7 @@ fn a_connection_counts_once_it_has_kept_the_session_alive() {
     let mut world = holder();
     world.server_dies();
     let resumed = world.answer(&Reply::Resumed);
-    assert!(matches!(resumed.ask, Ask::Resume { .. }));
+    assert!(matches!(resumed.ask, ClientRequest::Resume { .. }));
     world.pass(1_000);
     assert!(world.believes_ms().unwrap() < 1_000);
     world.answer(&kept());

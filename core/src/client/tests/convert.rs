@@ -16,10 +16,10 @@ fn holder() -> World {
     world
 }
 
-fn wanted(mode: Mode) -> Want {
-    Want::Convert {
+fn wanted(mode: Mode) -> ClientCall {
+    ClientCall::Convert {
         fence: FENCE,
-        parts: Parts::one(path(), mode),
+        parts: LockSet::one(path(), mode),
         wait_ms: 60_000,
     }
 }
@@ -33,9 +33,9 @@ fn converted() -> Reply {
     decided(Answer::Granted(grant), Some(NEW_TOKEN))
 }
 
-fn is_of_new(ask: &Ask) -> bool {
+fn is_of_new(ask: &ClientRequest) -> bool {
     match ask {
-        Ask::Release { proof, .. } | Ask::Renew { proof, .. } => {
+        ClientRequest::Release { proof, .. } | ClientRequest::Renew { proof, .. } => {
             (proof.fence, proof.token) == (NEW, NEW_TOKEN)
         }
         _ => false,
@@ -47,8 +47,8 @@ fn more_is_believed_as_long_as_the_old_grant_was() {
     let mut world = holder();
     let call = world.want(wanted(Mode::Exclusive));
     let request = world.answer(&converted());
-    let expected = Ask::Convert(Convert {
-        parts: Parts::one(path(), Mode::Exclusive),
+    let expected = ClientRequest::Convert(Convert {
+        parts: LockSet::one(path(), Mode::Exclusive),
         fence: FENCE,
         session: None,
         token: TOKEN,
@@ -57,7 +57,7 @@ fn more_is_believed_as_long_as_the_old_grant_was() {
     });
     assert_eq!(request.ask, expected);
     assert!(
-        matches!(request.client, command::Client::Key(_)),
+        matches!(request.client, command::RetryIdentity::Key(_)),
         "a retry is known"
     );
     assert_eq!(world.heard[0], lost(Loss::Converted));
@@ -96,12 +96,14 @@ fn a_refused_renewal_may_mean_that_the_grant_is_another_one() {
 }
 
 /// A client that holds a lock in its session, or a static lock.
-fn holder_in_session(life: Life) -> World {
+fn holder_in_session(life: Lifetime) -> World {
     let mut world = World::session();
     world.want(acquire(life, 0));
     match life {
-        Life::Session => world.answer(&granted_in_session(life)),
-        Life::Lease { .. } | Life::Static | Life::Fixed { .. } => world.answer(&granted(life)),
+        Lifetime::Session => world.answer(&granted_in_session(life)),
+        Lifetime::Lease { .. } | Lifetime::Static | Lifetime::Fixed { .. } => {
+            world.answer(&granted(life))
+        }
     };
     world.take_heard();
     world
@@ -110,7 +112,7 @@ fn holder_in_session(life: Life) -> World {
 #[test]
 fn what_is_not_held_is_not_converted_and_not_believed_in() {
     let refusals = [Refusal::NotHeld, Refusal::Over];
-    let worlds = [holder, || holder_in_session(Life::Session)];
+    let worlds = [holder, || holder_in_session(Lifetime::Session)];
     let each = refusals
         .iter()
         .flat_map(|refusal| worlds.map(|world| (refusal, world())));
@@ -126,7 +128,7 @@ fn what_is_not_held_is_not_converted_and_not_believed_in() {
 
 #[test]
 fn any_other_refusal_leaves_the_grant_as_it_is() {
-    let mut world = holder_in_session(Life::Session);
+    let mut world = holder_in_session(Lifetime::Session);
     let until = world.client.belief(FENCE);
     let by = vec![];
     for refusal in [
@@ -139,9 +141,9 @@ fn any_other_refusal_leaves_the_grant_as_it_is() {
         assert_eq!(world.client.belief(FENCE), until);
     }
     // For a lock that is not in the grant, the service would say that it is not held.
-    let want = Want::Convert {
+    let want = ClientCall::Convert {
         fence: FENCE,
-        parts: Parts::one(Key::from_path("other").unwrap(), Mode::Shared),
+        parts: LockSet::one(Key::from_path("other").unwrap(), Mode::Shared),
         wait_ms: 0,
     };
     world.take_heard();
@@ -165,10 +167,10 @@ fn pass_kept_alive(world: &mut World, seconds: u64) {
 /// report that.
 #[test]
 fn an_unanswered_conversion_loses_the_lock() {
-    let mut world = holder_in_session(Life::Session);
-    let call = world.want(Want::Convert {
+    let mut world = holder_in_session(Lifetime::Session);
+    let call = world.want(ClientCall::Convert {
         fence: FENCE,
-        parts: Parts::one(path(), Mode::Exclusive),
+        parts: LockSet::one(path(), Mode::Exclusive),
         wait_ms: 0,
     });
     pass_kept_alive(&mut world, 31);
@@ -182,22 +184,25 @@ fn an_unanswered_conversion_loses_the_lock() {
     pass_kept_alive(&mut world, 30);
     assert!(world.take_heard().contains(&lost(Loss::Converted)));
     let given_back = world.asked.iter().map(|asked| &asked.request.ask);
-    let is_it = |ask: &Ask| matches!(ask, Ask::Release { proof, .. } if proof.fence == FENCE);
+    let is_it = |ask: &ClientRequest| matches!(ask, ClientRequest::Release { proof, .. } if proof.fence == FENCE);
     assert_eq!(given_back.filter(|ask| is_it(ask)).count(), 1);
 }
 
 #[test]
 fn a_lock_that_outlives_the_session_is_converted_outside_of_it() {
-    let mut world = holder_in_session(Life::Static);
+    let mut world = holder_in_session(Lifetime::Static);
     let call = world.want(wanted(Mode::Exclusive));
     world.pass(3_400);
     let (convert, keep) = (world.asked[0].clone(), world.asked[1].number);
-    assert!(matches!(convert.request.client, command::Client::Key(_)));
+    assert!(matches!(
+        convert.request.client,
+        command::RetryIdentity::Key(_)
+    ));
     world.reply(keep, &refused(Refusal::SessionGone));
     assert!(world.client.belief(FENCE).is_some());
     let grant = Grant {
         fence: NEW,
-        ..grant(Life::Static)
+        ..grant(Lifetime::Static)
     };
     world.reply(
         convert.number,
@@ -234,7 +239,7 @@ fn a_client_that_abandoned_a_completed_conversion_has_lost_the_lock() {
 fn what_is_given_back_meanwhile_is_given_back_as_it_became() {
     let mut world = holder();
     let call = world.want(wanted(Mode::Exclusive));
-    world.want(Want::Release { fence: FENCE });
+    world.want(ClientCall::Release { fence: FENCE });
     world.answer(&converted());
     let result = Err(Failed::TooLate);
     assert_eq!(world.take_heard(), [Output::Answer { call, result }]);
@@ -254,11 +259,15 @@ fn only_what_is_held_is_converted() {
 #[test]
 fn what_is_converted_by_its_proof_is_not_believed_in() {
     let mut world = World::plain();
-    let parts = Parts::one(path(), Mode::Exclusive);
-    let by_proof = || Want::Ask(Ask::Convert(proof(None).convert(parts.clone(), 60_000)));
+    let parts = LockSet::one(path(), Mode::Exclusive);
+    let by_proof = || {
+        ClientCall::Ask(ClientRequest::Convert(
+            proof(None).convert(parts.clone(), 60_000),
+        ))
+    };
     let call = world.want(by_proof());
     let request = world.answer(&converted());
-    assert!(matches!(request.client, command::Client::Key(_)));
+    assert!(matches!(request.client, command::RetryIdentity::Key(_)));
     assert!(is_ok(&world.heard[0], call));
     assert_eq!(world.client.belief(NEW), None);
     world.pass(20_000);
@@ -284,8 +293,10 @@ fn what_is_converted_by_its_proof_is_not_believed_in() {
 #[test]
 fn a_conversion_whose_caller_left_is_released() {
     let mut world = World::plain();
-    let parts = Parts::one(path(), Mode::Exclusive);
-    let call = world.want(Want::Ask(Ask::Convert(proof(None).convert(parts, 60_000))));
+    let parts = LockSet::one(path(), Mode::Exclusive);
+    let call = world.want(ClientCall::Ask(ClientRequest::Convert(
+        proof(None).convert(parts, 60_000),
+    )));
     world.step(Input::Abandon { call });
     world.answer(&converted());
     world.pass(0);

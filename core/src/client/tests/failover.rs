@@ -57,8 +57,12 @@ fn a_server_that_stays_full_is_left() {
 fn a_server_that_is_too_full_for_some_is_kept() {
     let mut world = World::plain();
     for _ in 0..300 {
-        world.want(Want::Ask(Ask::Read(Query::Inspect { key: path() })));
-        world.want(Want::Ask(Ask::Read(Query::Inspect { key: path() })));
+        world.want(ClientCall::Ask(ClientRequest::Read(Query::Inspect {
+            key: path(),
+        })));
+        world.want(ClientCall::Ask(ClientRequest::Read(Query::Inspect {
+            key: path(),
+        })));
         while let Some(asked) = world.asked.pop() {
             let is_even = asked.number % 2 == 0;
             let busy = Reply::Failed(Failure::Busy);
@@ -77,7 +81,9 @@ fn no_server_gets_all_of_the_patience() {
             patience: Duration::from_millis(patience),
             ..settings(2, None)
         });
-        world.want(Want::Ask(Ask::Read(Query::Inspect { key: path() })));
+        world.want(ClientCall::Ask(ClientRequest::Read(Query::Inspect {
+            key: path(),
+        })));
         world.pass(patience / 3 - 1);
         assert_eq!(world.servers.len(), 1);
         world.pass(1);
@@ -94,7 +100,9 @@ fn no_server_gets_all_of_the_patience() {
 fn many_queries_without_a_quorum_are_no_storm() {
     let mut world = World::plain();
     for _ in 0..100 {
-        world.want(Want::Ask(Ask::Read(Query::Inspect { key: path() })));
+        world.want(ClientCall::Ask(ClientRequest::Read(Query::Inspect {
+            key: path(),
+        })));
     }
     for _ in 0..1_000 {
         while !world.asked.is_empty() {

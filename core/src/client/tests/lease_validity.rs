@@ -50,8 +50,11 @@ fn every_renewal_is_a_request_of_its_own() {
     world.want(acquire(LEASE, 0));
     world.answer(&granted(LEASE));
     world.pass(4_000);
-    assert!(matches!(world.asked[0].request.ask, Ask::Renew { .. }));
-    assert_eq!(world.asked[0].request.client, command::Client::None);
+    assert!(matches!(
+        world.asked[0].request.ask,
+        ClientRequest::Renew { .. }
+    ));
+    assert_eq!(world.asked[0].request.client, command::RetryIdentity::None);
     // The request is lost with the server. The next server gets a new one, and its answer counts
     // from that.
     world.pass(1_000);
@@ -67,7 +70,7 @@ fn a_renewal_by_the_user_that_is_repeated_counts_from_its_last_try() {
     world.answer(&granted(LEASE));
     let proof = proof(None);
     let ttl_ms = None;
-    let call = world.want(Want::Ask(Ask::Renew { proof, ttl_ms }));
+    let call = world.want(ClientCall::Ask(ClientRequest::Renew { proof, ttl_ms }));
     world.pass(1_000);
     world.server_dies();
     world.take_heard();
@@ -83,7 +86,7 @@ fn a_shorter_ttl_is_believed_when_it_is_sent() {
     world.answer(&granted(LEASE));
     let proof = proof(None);
     let ttl_ms = Some(2_000);
-    world.want(Want::Ask(Ask::Renew { proof, ttl_ms }));
+    world.want(ClientCall::Ask(ClientRequest::Renew { proof, ttl_ms }));
     assert_eq!(world.believes_ms(), Some(1_998));
 }
 
@@ -102,7 +105,7 @@ fn a_lock_with_a_delay_is_given_back_when_that_is_over() {
     assert!(world.client.belief(FENCE).is_some());
     let gives_back = |world: &World| {
         let mut asked = world.asked.iter().map(|asked| &asked.request.ask);
-        asked.any(|ask| matches!(ask, Ask::Release { .. }))
+        asked.any(|ask| matches!(ask, ClientRequest::Release { .. }))
     };
     world.pass(5_000);
     assert_eq!(world.take_heard().last(), Some(&lost(Loss::Time)));
@@ -122,7 +125,7 @@ fn the_user_is_warned_then_told_and_the_lock_given_back() {
     world.pass(7_900);
     assert_eq!(world.take_heard(), []);
     world.pass(100);
-    let news = News::Jeopardy;
+    let news = GrantEvent::Jeopardy;
     assert_eq!(world.take_heard(), [Output::Grant { fence: FENCE, news }]);
     world.pass(3_987);
     assert_eq!(world.take_heard(), []);
@@ -133,7 +136,7 @@ fn the_user_is_warned_then_told_and_the_lock_given_back() {
     world.unreachable = false;
     world.pass(3_000);
     assert!(
-        matches!(&world.asked[0].request.ask, Ask::Release { proof, all: true } if proof.fence == FENCE)
+        matches!(&world.asked[0].request.ask, ClientRequest::Release { proof, all: true } if proof.fence == FENCE)
     );
 }
 
@@ -142,9 +145,9 @@ fn a_released_lock_is_not_believed_in_from_the_send_on() {
     let mut world = World::plain();
     world.want(acquire(LEASE, 0));
     world.answer(&granted(LEASE));
-    world.want(Want::Release { fence: FENCE });
+    world.want(ClientCall::Release { fence: FENCE });
     assert_eq!(world.client.belief(FENCE), None, "before any answer");
-    let again = world.want(Want::Release { fence: FENCE });
+    let again = world.want(ClientCall::Release { fence: FENCE });
     let result = Err(Failed::NotMine(FENCE));
     let expected = Output::Answer {
         call: again,
@@ -199,18 +202,21 @@ fn a_grant_that_can_not_be_renewed_is_never_handed_out() {
 #[test]
 fn a_sessions_grants_live_by_the_send_of_its_last_answered_keep_alive() {
     let mut world = World::session();
-    world.want(acquire(Life::Session, 0));
-    world.answer(&granted_in_session(Life::Session));
+    world.want(acquire(Lifetime::Session, 0));
+    world.answer(&granted_in_session(Lifetime::Session));
     assert_eq!(world.believes_ms(), Some(9_990));
     world.pass(3_334);
-    assert!(matches!(world.asked[0].request.ask, Ask::KeepAlive { .. }));
+    assert!(matches!(
+        world.asked[0].request.ask,
+        ClientRequest::KeepAlive { .. }
+    ));
     world.pass(1_000);
     world.answer(&kept());
     assert_eq!(world.believes_ms(), Some(8_989), "and not from the answer");
 }
 
 fn kept_without(taken: &[Fence]) -> Reply {
-    let taken = taken.iter().map(|fence| Taken {
+    let taken = taken.iter().map(|fence| TakenGrant {
         fence: *fence,
         remaining_ms: 0,
     });
@@ -225,8 +231,8 @@ fn kept_without(taken: &[Fence]) -> Reply {
 #[test]
 fn what_an_operator_took_from_a_session_is_not_believed_in_any_more() {
     let mut world = World::session();
-    world.want(acquire(Life::Session, 0));
-    world.answer(&granted_in_session(Life::Session));
+    world.want(acquire(Lifetime::Session, 0));
+    world.answer(&granted_in_session(Lifetime::Session));
     world.pass(3_334);
     world.take_heard();
     world.answer(&kept_without(&[FENCE]));
@@ -241,12 +247,12 @@ fn what_an_operator_took_from_a_session_is_not_believed_in_any_more() {
 #[test]
 fn a_grant_whose_answer_comes_after_it_was_taken_is_never_handed_out() {
     let mut world = World::session();
-    let call = world.want(acquire(Life::Session, 60_000));
+    let call = world.want(acquire(Lifetime::Session, 60_000));
     let claim = world.asked.remove(0).number;
     world.pass(3_334);
     world.answer(&kept_without(&[FENCE]));
     world.take_heard();
-    world.reply(claim, &granted_in_session(Life::Session));
+    world.reply(claim, &granted_in_session(Lifetime::Session));
     let result = Err(Failed::TooLate);
     assert_eq!(world.take_heard(), [Output::Answer { call, result }]);
     assert_eq!(world.client.belief(FENCE), None);
@@ -264,10 +270,10 @@ fn a_client_that_takes_a_grant_names_the_request_so_that_a_retry_is_recognized()
             reason: "the host is gone".into(),
         },
     };
-    let call = world.want(Want::Ask(Ask::Force(force.clone())));
+    let call = world.want(ClientCall::Ask(ClientRequest::Force(force.clone())));
     let asked = world.asked[0].request.clone();
-    assert_eq!(asked.ask, Ask::Force(force));
-    assert!(matches!(asked.client, command::Client::Key(_)));
+    assert_eq!(asked.ask, ClientRequest::Force(force));
+    assert!(matches!(asked.client, command::RetryIdentity::Key(_)));
     world.pass(1_000);
     world.server_dies();
     assert_eq!(world.asked[0].request, asked, "the same request");
@@ -291,7 +297,7 @@ fn a_reason_that_is_too_long_is_refused_and_not_cut() {
             reason: "x".repeat(256),
         },
     };
-    world.want(Want::Ask(Ask::Kill(kill)));
+    world.want(ClientCall::Ask(ClientRequest::Kill(kill)));
     assert!(world.asked.is_empty());
     let heard = &world.heard[0];
     assert!(
@@ -302,15 +308,15 @@ fn a_reason_that_is_too_long_is_refused_and_not_cut() {
 #[test]
 fn a_keep_alive_that_is_not_answered_is_sent_again_elsewhere_and_counts_anew() {
     let mut world = World::session();
-    world.want(acquire(Life::Session, 0));
-    world.answer(&granted_in_session(Life::Session));
+    world.want(acquire(Lifetime::Session, 0));
+    world.answer(&granted_in_session(Lifetime::Session));
     world.pass(3_334);
     assert_eq!(world.servers.len(), 1);
     world.pass(1_700); // a sixth of the ttl without an answer, though pings are answered
     assert_eq!(world.servers.len(), 2);
     let resumed = world.answer(&Reply::Resumed);
     let (session, secret) = (SESSION, SECRET);
-    assert_eq!(resumed.ask, Ask::Resume { session, secret });
+    assert_eq!(resumed.ask, ClientRequest::Resume { session, secret });
     world.answer(&kept());
     let believed = world.believes_ms().unwrap();
     assert!((9_950..=9_990).contains(&believed), "{believed}");
@@ -319,7 +325,7 @@ fn a_keep_alive_that_is_not_answered_is_sent_again_elsewhere_and_counts_anew() {
 #[test]
 fn a_session_grant_is_handed_out_only_while_the_session_is_believed_in() {
     let mut world = World::session();
-    let call = world.want(acquire(Life::Session, 60_000));
+    let call = world.want(acquire(Lifetime::Session, 60_000));
     let claim = world.asked.remove(0).number;
     world.unreachable = true;
     world.server_dies();
@@ -333,9 +339,9 @@ fn a_session_grant_is_handed_out_only_while_the_session_is_believed_in() {
     let claim = world
         .asked
         .iter()
-        .position(|one| matches!(one.request.ask, Ask::Acquire(_)));
+        .position(|one| matches!(one.request.ask, ClientRequest::Acquire(_)));
     let claim = world.asked.remove(claim.unwrap()).number;
-    world.reply(claim, &granted_in_session(Life::Session));
+    world.reply(claim, &granted_in_session(Lifetime::Session));
     assert_eq!(world.take_heard(), [], "the session's time was over");
     world.answer(&kept());
     assert!(is_ok(&world.heard[0], call));
@@ -344,9 +350,9 @@ fn a_session_grant_is_handed_out_only_while_the_session_is_believed_in() {
 #[test]
 fn a_session_that_is_gone_takes_everything_with_it() {
     let mut world = World::session();
-    world.want(acquire(Life::Session, 0));
-    world.answer(&granted_in_session(Life::Session));
-    let call = world.want(acquire(Life::Session, 60_000));
+    world.want(acquire(Lifetime::Session, 0));
+    world.answer(&granted_in_session(Lifetime::Session));
+    let call = world.want(acquire(Lifetime::Session, 60_000));
     world.pass(3_334);
     world.take_heard();
     world.asked.remove(0);
@@ -361,15 +367,15 @@ fn a_session_that_is_gone_takes_everything_with_it() {
     // The client opens another session.
     assert!(matches!(
         world.asked[0].request.ask,
-        Ask::OpenSession { .. }
+        ClientRequest::OpenSession { .. }
     ));
 }
 
 #[test]
 fn a_client_is_told_that_an_operator_ended_its_session() {
     let mut world = World::session();
-    world.want(acquire(Life::Session, 0));
-    world.answer(&granted_in_session(Life::Session));
+    world.want(acquire(Lifetime::Session, 0));
+    world.answer(&granted_in_session(Lifetime::Session));
     world.pass(3_334);
     world.take_heard();
     world.answer(&refused(Refusal::SessionKilled));
@@ -380,8 +386,8 @@ fn a_client_is_told_that_an_operator_ended_its_session() {
 #[test]
 fn a_static_lock_is_believed_in_for_ever() {
     let mut world = World::plain();
-    world.want(acquire(Life::Static, 0));
-    world.answer(&granted(Life::Static));
+    world.want(acquire(Lifetime::Static, 0));
+    world.answer(&granted(Lifetime::Static));
     world.unreachable = true;
     world.server_dies();
     world.pass(100_000);

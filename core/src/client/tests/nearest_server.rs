@@ -94,8 +94,8 @@ fn a_waiting_claim_keeps_its_connection_and_its_lock_moves_along() {
 #[test]
 fn it_moves_only_while_its_grants_would_outlast_a_failed_move() {
     let mut world = World::new(3, None);
-    world.want(acquire(Life::Lease { ttl_ms: 5_000 }, 0));
-    world.answer(&granted(Life::Lease { ttl_ms: 5_000 }));
+    world.want(acquire(Lifetime::Lease { ttl_ms: 5_000 }, 0));
+    world.answer(&granted(Lifetime::Lease { ttl_ms: 5_000 }));
     world.finds_nearer();
     world.pass(1_000);
     assert_eq!(world.moves(), 0);
@@ -170,7 +170,7 @@ fn probed(config: &Config, reply: &Reply, takes_ms: [u64; 5]) -> Option<Duration
             .read(config, &mut output, &mut asked, &mut input)
             .unwrap();
         for one in asked {
-            assert!(matches!(one.request.ask, Ask::Read(_)));
+            assert!(matches!(one.request.ask, ClientRequest::Read(_)));
             connection.reply(config, one.number, reply, &mut input);
         }
     }

@@ -3,7 +3,7 @@
 use super::*;
 use crate::node::input::{Query, Watch, Watched};
 use crate::query::{
-    Claim, EventId, EventPage, EventQuery, HolderView, LockView, Scope, Transition, What,
+    Claim, EventId, EventPage, EventQuery, HolderView, LockEvent, LockEventKind, LockView, Scope,
 };
 use crate::wire::client::{ServerMessage, opcodes};
 use crate::wire::codes;
@@ -38,7 +38,7 @@ fn an_event_of_a_new_kind_is_stepped_over() {
         slot: Slot::new(9),
         number,
     };
-    let transition = |number, what| Transition {
+    let transition = |number, what| LockEvent {
         moment: moment(number),
         stamp: ClusterTime::ZERO,
         key: path(),
@@ -49,7 +49,7 @@ fn an_event_of_a_new_kind_is_stepped_over() {
         holder: Bytes::new(),
         cause: None,
     };
-    let call = world.want(Want::Ask(Ask::Watch(Watch {
+    let call = world.want(ClientCall::Ask(ClientRequest::Watch(Watch {
         what: Watched::Locks(EventQuery {
             of: Scope::Lock(path()),
             after: Some(moment(0)),
@@ -57,9 +57,9 @@ fn an_event_of_a_new_kind_is_stepped_over() {
         }),
         wait_ms: 15_000,
     })));
-    let known = transition(2, What::Granted);
+    let known = transition(2, LockEventKind::Granted);
     let page = EventPage {
-        transitions: vec![transition(1, What::Written), known.clone()],
+        transitions: vec![transition(1, LockEventKind::Written), known.clone()],
         upto: moment(2),
         is_cut: false,
     };
@@ -87,7 +87,9 @@ fn an_event_of_a_new_kind_is_stepped_over() {
 #[test]
 fn a_query_whose_answer_is_not_understood_fails_alone() {
     let mut world = holder();
-    let call = world.want(Want::Ask(Ask::Read(Query::Inspect { key: path() })));
+    let call = world.want(ClientCall::Ask(ClientRequest::Read(Query::Inspect {
+        key: path(),
+    })));
     let view = LockView {
         key: path(),
         holders: vec![HolderView {

@@ -5,12 +5,12 @@ use super::*;
 use crate::node::input::Query;
 use crate::query::{HolderView, Verdict};
 
-fn holder_of(life: Life, renew: bool) -> World {
+fn holder_of(life: Lifetime, renew: bool) -> World {
     let mut world = World::plain();
-    let Want::Acquire { acquire, .. } = acquire(life, 0) else {
+    let ClientCall::Acquire { acquire, .. } = acquire(life, 0) else {
         panic!("it is one")
     };
-    world.want(Want::Acquire { acquire, renew });
+    world.want(ClientCall::Acquire { acquire, renew });
     world.answer(&granted(life));
     world.take_heard();
     world.step(Input::Check { fence: FENCE });
@@ -48,7 +48,10 @@ fn verdict(held: Option<HolderView>) -> Reply {
 #[test]
 fn a_lease_is_renewed_at_once() {
     let mut world = holder_of(LEASE, true);
-    assert!(matches!(world.asked[0].request.ask, Ask::Renew { .. }));
+    assert!(matches!(
+        world.asked[0].request.ask,
+        ClientRequest::Renew { .. }
+    ));
     assert_eq!(world.take_heard(), [], "what is said is not believed");
     world.answer(&refused(Refusal::NotHeld));
     assert_eq!(world.take_heard(), [lost(Loss::Refused)]);
@@ -73,10 +76,13 @@ fn a_renewal_that_was_on_its_way_does_not_count() {
 /// A renewal would give them a ttl that the user did not request, or would fail.
 #[test]
 fn what_nothing_renews_is_looked_at() {
-    for (life, renew, ms) in [(LEASE, false, Some(3_000)), (Life::Static, true, None)] {
+    for (life, renew, ms) in [(LEASE, false, Some(3_000)), (Lifetime::Static, true, None)] {
         let mut world = holder_of(life, renew);
         let asked = world.answer(&left(ms)).ask;
-        assert!(matches!(asked, Ask::Read(Query::Verify(_))), "{asked:?}");
+        assert!(
+            matches!(asked, ClientRequest::Read(Query::Verify(_))),
+            "{asked:?}"
+        );
         assert_eq!(world.believes_ms(), ms.map(|ms| ms - 3));
         assert!(world.asked.is_empty(), "once is enough");
         world.take_heard();
@@ -89,11 +95,11 @@ fn what_nothing_renews_is_looked_at() {
 /// It may have become another grant, and the answer that says so is still to come.
 #[test]
 fn a_grant_that_is_converted_meanwhile_is_not_lost() {
-    let mut world = holder_of(Life::Static, true);
+    let mut world = holder_of(Lifetime::Static, true);
     let looked = world.asked.remove(0);
-    let parts = Parts::one(path(), Mode::Exclusive);
+    let parts = LockSet::one(path(), Mode::Exclusive);
     let (fence, wait_ms) = (FENCE, 0);
-    world.want(Want::Convert {
+    world.want(ClientCall::Convert {
         fence,
         parts,
         wait_ms,
@@ -107,12 +113,12 @@ fn a_grant_that_is_converted_meanwhile_is_not_lost() {
 #[test]
 fn a_session_is_kept_alive_at_once() {
     let mut world = World::session();
-    world.want(acquire(Life::Session, 0));
-    world.answer(&granted_in_session(Life::Session));
+    world.want(acquire(Lifetime::Session, 0));
+    world.answer(&granted_in_session(Lifetime::Session));
     world.take_heard();
     world.step(Input::Check { fence: FENCE });
     let asked = world.answer(&refused(Refusal::SessionKilled)).ask;
-    assert_eq!(asked, Ask::KeepAlive { session: SESSION });
+    assert_eq!(asked, ClientRequest::KeepAlive { session: SESSION });
     let expected = [Output::SessionLost(Loss::Killed), lost(Loss::Killed)];
     assert_eq!(world.take_heard(), expected);
 }
@@ -121,7 +127,7 @@ fn a_session_is_kept_alive_at_once() {
 #[test]
 fn a_dropped_query_is_over() {
     let mut world = World::plain();
-    let call = world.want(Want::Ask(Ask::Servers));
+    let call = world.want(ClientCall::Ask(ClientRequest::Servers));
     assert_eq!(world.client.calls.len(), 1);
     world.step(Input::Abandon { call });
     assert!(world.client.is_settled());

@@ -2,11 +2,11 @@
 
 use super::*;
 
-fn wanted() -> Want {
-    match acquire(Life::Session, 0) {
-        Want::Acquire { mut acquire, renew } => {
+fn wanted() -> ClientCall {
+    match acquire(Lifetime::Session, 0) {
+        ClientCall::Acquire { mut acquire, renew } => {
             acquire.reentrant = true;
-            Want::Acquire { acquire, renew }
+            ClientCall::Acquire { acquire, renew }
         }
         other => other,
     }
@@ -16,7 +16,7 @@ fn entered(entered: u32) -> Reply {
     let grant = Grant {
         session: Some(SESSION),
         entered,
-        ..grant(Life::Session)
+        ..grant(Lifetime::Session)
     };
     decided(Answer::Granted(grant), Some(TOKEN))
 }
@@ -45,13 +45,13 @@ fn twice() -> World {
 #[test]
 fn the_belief_ends_with_the_last_release() {
     let mut world = twice();
-    world.want(Want::Release { fence: FENCE });
+    world.want(ClientCall::Release { fence: FENCE });
     assert!(world.believes_ms().is_some(), "once it is still held");
     world.answer(&released(1));
-    world.want(Want::Release { fence: FENCE });
+    world.want(ClientCall::Release { fence: FENCE });
     assert_eq!(world.believes_ms(), None, "at the send");
     world.answer(&released(0));
-    let third = world.want(Want::Release { fence: FENCE });
+    let third = world.want(ClientCall::Release { fence: FENCE });
     assert!(matches!(
         &world.heard[..],
         [.., Output::Answer { call, result: Err(Failed::NotMine(FENCE)) }] if *call == third
@@ -61,9 +61,9 @@ fn the_belief_ends_with_the_last_release() {
 #[test]
 fn a_release_that_counts_down_is_known_again() {
     let mut world = twice();
-    world.want(Want::Release { fence: FENCE });
+    world.want(ClientCall::Release { fence: FENCE });
     let first = world.asked[0].request.client;
-    assert!(matches!(first, command::Client::Session { .. }));
+    assert!(matches!(first, command::RetryIdentity::Session { .. }));
     world.server_dies();
     world.answer(&Reply::Resumed);
     let again = world.asked.iter().map(|asked| asked.request.client);
@@ -71,11 +71,11 @@ fn a_release_that_counts_down_is_known_again() {
 }
 
 /// Whether both have the same request number in the same session.
-fn same(one: command::Client, other: command::Client) -> bool {
+fn same(one: command::RetryIdentity, other: command::RetryIdentity) -> bool {
     match (one, other) {
         (
-            command::Client::Session { id, seq, .. },
-            command::Client::Session {
+            command::RetryIdentity::Session { id, seq, .. },
+            command::RetryIdentity::Session {
                 id: of,
                 seq: number,
                 ..
@@ -89,11 +89,11 @@ fn same(one: command::Client, other: command::Client) -> bool {
 fn all_at_once_ends_the_belief() {
     let mut world = twice();
     let proof = proof(Some(SESSION));
-    world.want(Want::Ask(Ask::Release { proof, all: true }));
+    world.want(ClientCall::Ask(ClientRequest::Release { proof, all: true }));
     assert_eq!(world.believes_ms(), None);
     assert!(matches!(
         world.asked[0].request.ask,
-        Ask::Release { all: true, .. }
+        ClientRequest::Release { all: true, .. }
     ));
 }
 
@@ -106,8 +106,14 @@ fn an_abandoned_reentry_is_released_once() {
     world.step(Input::Abandon { call: second });
     world.answer(&entered(2));
     let asked = &world.asked[0].request;
-    assert!(matches!(asked.ask, Ask::Release { all: false, .. }));
-    assert!(matches!(asked.client, command::Client::Session { .. }));
+    assert!(matches!(
+        asked.ask,
+        ClientRequest::Release { all: false, .. }
+    ));
+    assert!(matches!(
+        asked.client,
+        command::RetryIdentity::Session { .. }
+    ));
     assert!(world.believes_ms().is_some(), "the first one has it");
 }
 
@@ -120,25 +126,25 @@ fn a_converted_grant_counts_its_reentries() {
             session: Some(SESSION),
             entered,
             fence: NEW,
-            ..grant(Life::Session)
+            ..grant(Lifetime::Session)
         };
         decided(Answer::Granted(grant), Some(TOKEN))
     };
     let mut world = World::session();
     world.want(wanted());
     world.answer(&entered(1));
-    world.want(Want::Convert {
+    world.want(ClientCall::Convert {
         fence: FENCE,
-        parts: Parts::one(path(), Mode::Exclusive),
+        parts: LockSet::one(path(), Mode::Exclusive),
         wait_ms: 0,
     });
     world.want(wanted());
     let (convert, enter) = (world.asked[0].number, world.asked[1].number);
     world.reply(enter, &became(2));
     world.reply(convert, &became(1));
-    world.want(Want::Release { fence: NEW });
+    world.want(ClientCall::Release { fence: NEW });
     assert!(world.client.belief(NEW).is_some(), "once it is still held");
-    world.want(Want::Release { fence: NEW });
+    world.want(ClientCall::Release { fence: NEW });
     assert_eq!(world.client.belief(NEW), None);
 }
 
@@ -152,7 +158,7 @@ fn a_claim_does_not_enter_what_is_about_to_be_given_back() {
             session: Some(SESSION),
             entered: 1,
             delay_ms,
-            ..grant(Life::Session)
+            ..grant(Lifetime::Session)
         };
         world.answer(&decided(Answer::Granted(grant), Some(TOKEN)));
     }
@@ -173,7 +179,10 @@ fn a_claim_does_not_enter_what_is_about_to_be_given_back() {
     world.pass(4_000);
     world.answer_keeping();
     let asked = world.answer(&released(0)).ask;
-    assert!(matches!(asked, Ask::Release { all: true, .. }), "{asked:?}");
+    assert!(
+        matches!(asked, ClientRequest::Release { all: true, .. }),
+        "{asked:?}"
+    );
     world.answer_keeping();
     assert!(is_claim(&world.answer(&entered(1)).ask));
     assert!(world.heard.iter().any(|output| is_ok(output, again)));
@@ -182,11 +191,11 @@ fn a_claim_does_not_enter_what_is_about_to_be_given_back() {
 /// The second claim is on its way while the grant expires, or is released with all its entries.
 #[test]
 fn an_entry_into_a_grant_that_is_about_to_end_is_not_relied_on() {
-    let life = Life::Lease { ttl_ms: 2_000 };
-    let claim = || Want::Acquire {
+    let life = Lifetime::Lease { ttl_ms: 2_000 };
+    let claim = || ClientCall::Acquire {
         acquire: Acquire {
             reentrant: true,
-            ..Acquire::of(Parts::one(path(), Mode::Exclusive), life)
+            ..Acquire::of(LockSet::one(path(), Mode::Exclusive), life)
         },
         renew: false,
     };
@@ -205,7 +214,7 @@ fn an_entry_into_a_grant_that_is_about_to_end_is_not_relied_on() {
     };
     let release_all: fn(&mut World) = |world| {
         let proof = proof(Some(SESSION));
-        world.want(Want::Ask(Ask::Release { proof, all: true }));
+        world.want(ClientCall::Ask(ClientRequest::Release { proof, all: true }));
     };
     for end in [expire, release_all] {
         let mut world = World::session();

@@ -5,8 +5,8 @@ use crate::base::token::SessionText;
 use crate::node::input::Query;
 use crate::query::SessionContents;
 
-fn query() -> Want {
-    Want::Ask(Ask::Read(Query::SessionContents {
+fn query() -> ClientCall {
+    ClientCall::Ask(ClientRequest::Read(Query::SessionContents {
         session: SESSION,
         after: Fence::default(),
     }))
@@ -16,7 +16,7 @@ fn query() -> Want {
 fn had(grace_ms: Option<u32>) -> Reply {
     let grant = Grant {
         session: Some(SESSION),
-        ..grant(Life::Session)
+        ..grant(Lifetime::Session)
     };
     Reply::SessionContents {
         contents: Ok(SessionContents {
@@ -47,7 +47,7 @@ fn back() -> (World, CallId) {
     let call = world.want(query());
     let shown = world.answer(&Reply::Resumed).ask;
     let (session, secret) = (SESSION, SECRET);
-    assert_eq!(shown, Ask::Resume { session, secret });
+    assert_eq!(shown, ClientRequest::Resume { session, secret });
     (world, call)
 }
 
@@ -56,16 +56,19 @@ fn it_has_what_the_session_has_and_keeps_that() {
     let (mut world, call) = back();
     world.pass(1_000);
     let asked = world.answer(&had(None)).ask;
-    assert!(matches!(asked, Ask::Read(Query::SessionContents { .. })));
+    assert!(matches!(
+        asked,
+        ClientRequest::Read(Query::SessionContents { .. })
+    ));
     assert!(is_ok(&world.take_heard()[0], call));
     // The remaining time of the session, counted from when the client asked.
     assert_eq!(world.believes_ms(), Some(6_992));
     let asked = world.answer(&kept()).ask;
-    assert_eq!(asked, Ask::KeepAlive { session: SESSION });
+    assert_eq!(asked, ClientRequest::KeepAlive { session: SESSION });
     assert_eq!(world.believes_ms(), Some(8_990));
-    world.want(Want::Release { fence: FENCE });
+    world.want(ClientCall::Release { fence: FENCE });
     let asked = &world.asked.last().unwrap().request.ask;
-    assert!(matches!(asked, Ask::Release { proof, .. } if proof.token == TOKEN));
+    assert!(matches!(asked, ClientRequest::Release { proof, .. } if proof.token == TOKEN));
 }
 
 /// An operator revoked the grant, and no keep-alive extends that end.
@@ -87,12 +90,12 @@ fn what_ends_before_the_session_is_not_believed_in_for_longer() {
 #[test]
 fn a_claim_waits_until_it_is_known_which_numbers_are_free() {
     let (mut world, _) = back();
-    world.want(acquire(Life::Session, 0));
-    let is_claim = |asked: &Asked| matches!(asked.request.ask, Ask::Acquire(_));
+    world.want(acquire(Lifetime::Session, 0));
+    let is_claim = |asked: &IncomingRequest| matches!(asked.request.ask, ClientRequest::Acquire(_));
     assert!(!world.asked.iter().any(is_claim));
     world.answer(&had(None));
     let claim = world.asked.iter().find(|asked| is_claim(asked)).unwrap();
-    let expected = command::Client::Session {
+    let expected = command::RetryIdentity::Session {
         id: SESSION,
         seq: RequestSeq::new(8),
         done_through: RequestSeq::new(7),
@@ -116,10 +119,10 @@ fn a_session_that_is_gone_is_said_to_be_and_no_other_opened() {
     );
     let opens = |world: &World| {
         let mut asked = world.asked.iter().map(|asked| &asked.request.ask);
-        asked.any(|ask| matches!(ask, Ask::OpenSession { .. }))
+        asked.any(|ask| matches!(ask, ClientRequest::OpenSession { .. }))
     };
     assert!(!opens(&world));
-    world.want(acquire(Life::Session, 0));
+    world.want(acquire(Lifetime::Session, 0));
     assert!(opens(&world), "a claim wants one");
 }
 

@@ -9,11 +9,11 @@ fn a_call_before_there_is_a_connection_is_sent_when_there_is_one() {
     let mut world = World::plain();
     world.unreachable = true;
     world.server_dies();
-    world.want(Want::Ask(Ask::Servers));
+    world.want(ClientCall::Ask(ClientRequest::Servers));
     assert!(world.asked.is_empty());
     world.unreachable = false;
     world.pass(3_000);
-    assert_eq!(world.asked[0].request.ask, Ask::Servers);
+    assert_eq!(world.asked[0].request.ask, ClientRequest::Servers);
 }
 
 #[test]
@@ -34,13 +34,13 @@ fn when_a_server_dies_the_next_is_asked_at_once_and_then_they_get_a_rest() {
 #[test]
 fn a_silent_server_is_pinged_and_given_up() {
     let mut world = World::plain();
-    world.want(Want::Ask(Ask::Servers));
+    world.want(ClientCall::Ask(ClientRequest::Servers));
     let link = world.connection.take().unwrap(); // it neither receives nor sends anything
     world.pass(1_900);
     assert_eq!(world.servers.len(), 1);
     world.pass(200);
     assert_eq!(world.servers.len(), 2);
-    assert_eq!(world.asked[0].request.ask, Ask::Servers);
+    assert_eq!(world.asked[0].request.ask, ClientRequest::Servers);
     // Bytes from the old connection are ignored.
     let bytes = Bytes::from_static(b"\xff\xff");
     let link = link.0;
@@ -62,7 +62,7 @@ fn a_server_that_has_queued_the_claim_and_answers_pings_is_kept() {
 fn a_server_of_another_cluster_is_left() {
     let mut world = World::plain();
     world.client.settings.cluster = Some(ClusterId([8; 16]));
-    world.want(Want::Ask(Ask::Servers));
+    world.want(ClientCall::Ask(ClientRequest::Servers));
     world.server_dies();
     world.pass(1_000);
     assert!(world.servers.len() > 2);
@@ -82,7 +82,7 @@ fn bytes_of_no_sense_end_the_connection() {
 fn the_session_is_opened_once_however_often_it_is_asked_for() {
     let mut world = World::new(2, Some(10_000));
     let first = world.asked[0].request.client;
-    assert!(matches!(first, command::Client::Key(_)));
+    assert!(matches!(first, command::RetryIdentity::Key(_)));
     world.pass(1_000);
     world.server_dies();
     assert_eq!(world.asked[0].request.client, first);
@@ -104,13 +104,13 @@ fn the_session_is_opened_once_however_often_it_is_asked_for() {
 fn a_claim_keeps_its_number_over_servers_and_confirms_what_was_answered() {
     let mut world = World::session();
     let number = |world: &World, at: usize| match world.asked[at].request.client {
-        command::Client::Session {
+        command::RetryIdentity::Session {
             seq, done_through, ..
         } => (seq.get(), done_through.get()),
         other => panic!("{other:?}"),
     };
     for _ in 0..3 {
-        world.want(acquire(Life::Session, 0));
+        world.want(acquire(Lifetime::Session, 0));
     }
     let numbers: Vec<_> = (0..3).map(|at| number(&world, at)).collect();
     assert_eq!(numbers, [(1, 0), (2, 0), (3, 0)]);
@@ -121,12 +121,12 @@ fn a_claim_keeps_its_number_over_servers_and_confirms_what_was_answered() {
     world.answer(&Reply::Resumed);
     world
         .asked
-        .retain(|one| matches!(one.request.ask, Ask::Acquire(_)));
+        .retain(|one| matches!(one.request.ask, ClientRequest::Acquire(_)));
     let numbers: Vec<_> = (0..2).map(|at| number(&world, at)).collect();
     assert_eq!(numbers, [(1, 0), (3, 0)]);
     world.answer(&refused(Refusal::Held { by: vec![] }));
     world.answer(&refused(Refusal::Held { by: vec![] }));
-    world.want(acquire(Life::Session, 0));
+    world.want(acquire(Lifetime::Session, 0));
     assert_eq!(number(&world, 0), (4, 3));
 }
 
@@ -135,7 +135,7 @@ fn a_full_window_holds_claims_back_until_the_oldest_is_answered() {
     let mut world = World::session();
     let window = usize::try_from(SESSION_WINDOW).unwrap();
     for _ in 0..window + 5 {
-        world.want(acquire(Life::Session, 0));
+        world.want(acquire(Lifetime::Session, 0));
     }
     assert_eq!(world.asked.len(), window - 1, "one is for ending a wait");
     let second = world.asked.remove(1).number;
@@ -172,7 +172,7 @@ fn an_unanswered_call_ends_and_says_whether_it_was_sent() {
 #[test]
 fn an_unanswered_query_changed_nothing() {
     let mut world = World::plain();
-    let asked = world.want(Want::Ask(Ask::Servers));
+    let asked = world.want(ClientCall::Ask(ClientRequest::Servers));
     world.pass(30_000);
     let no = Failed::TimedOut { sent: false };
     assert_eq!(failed(&world, asked), Some(&no));
@@ -185,7 +185,7 @@ fn what_is_granted_after_its_user_left_is_given_back() {
     world.step(Input::Abandon { call });
     world.answer(&granted(LEASE));
     assert!(
-        matches!(&world.asked[0].request.ask, Ask::Release { proof, all: false } if proof.fence == FENCE)
+        matches!(&world.asked[0].request.ask, ClientRequest::Release { proof, all: false } if proof.fence == FENCE)
     );
     assert_eq!(world.take_heard(), []);
     assert_eq!(world.client.calls.len(), 0);
@@ -210,7 +210,10 @@ fn a_claim_whose_user_left_leaves_its_queue() {
     let number = world.asked.remove(0).number;
     world.reply(number, &queued);
     world.step(Input::Abandon { call });
-    assert_eq!(world.asked.remove(0).request.ask, Ask::Cancel { ticket });
+    assert_eq!(
+        world.asked.remove(0).request.ask,
+        ClientRequest::Cancel { ticket }
+    );
     world.reply(number, &refused(Refusal::Cancelled));
     // The same if the caller leaves before it is known that the claim waits.
     let call = world.want(acquire(LEASE, 60_000));
@@ -218,7 +221,7 @@ fn a_claim_whose_user_left_leaves_its_queue() {
     world.step(Input::Abandon { call });
     assert!(world.asked.is_empty());
     world.reply(number, &queued);
-    assert_eq!(world.asked[0].request.ask, Ask::Cancel { ticket });
+    assert_eq!(world.asked[0].request.ask, ClientRequest::Cancel { ticket });
 }
 
 #[test]
@@ -227,21 +230,21 @@ fn one_call_too_many_is_refused_and_nothing_sent() {
     world.unreachable = true;
     world.server_dies();
     for _ in 0..CALLS_MAX {
-        world.want(Want::Ask(Ask::Servers));
+        world.want(ClientCall::Ask(ClientRequest::Servers));
     }
     assert_eq!(world.take_heard(), []);
-    let call = world.want(Want::Ask(Ask::Servers));
+    let call = world.want(ClientCall::Ask(ClientRequest::Servers));
     assert_eq!(failed(&world, call), Some(&Failed::Busy));
 }
 
 #[test]
 fn what_no_server_would_take_is_not_sent() {
     let mut world = World::plain();
-    let Want::Acquire { mut acquire, renew } = acquire(LEASE, 0) else {
+    let ClientCall::Acquire { mut acquire, renew } = acquire(LEASE, 0) else {
         panic!("a claim");
     };
     acquire.holder = Bytes::from(vec![b'x'; 129]);
-    let call = world.want(Want::Acquire { acquire, renew });
+    let call = world.want(ClientCall::Acquire { acquire, renew });
     assert!(matches!(failed(&world, call), Some(Failed::Invalid(_))));
     assert!(world.asked.is_empty());
 }
@@ -251,38 +254,41 @@ fn a_session_that_is_refused_ends_claims_only_and_the_next_one_tries_again() {
     for refusal in [Refusal::IdentifierInUse, Refusal::ZoneClosed] {
         let code = codes::of_refusal(&refusal).number;
         let mut world = World::new(2, Some(10_000));
-        let claim = world.want(acquire(Life::Session, 0));
-        let question = world.want(Want::Ask(Ask::Servers));
+        let claim = world.want(acquire(Lifetime::Session, 0));
+        let question = world.want(ClientCall::Ask(ClientRequest::Servers));
         world.answer(&refused(refusal));
         match failed(&world, claim) {
             Some(Failed::Rejected(no)) => assert_eq!(no.code, code),
             other => panic!("{other:?}"),
         }
         assert!(failed(&world, question).is_none());
-        assert!(matches!(world.asked[0].request.ask, Ask::Servers));
-        world.want(acquire(Life::Session, 0));
+        assert!(matches!(world.asked[0].request.ask, ClientRequest::Servers));
+        world.want(acquire(Lifetime::Session, 0));
         let last = world.asked.last().expect("it asks");
-        assert!(matches!(last.request.ask, Ask::OpenSession { .. }));
+        assert!(matches!(
+            last.request.ask,
+            ClientRequest::OpenSession { .. }
+        ));
     }
 }
 
 #[test]
 fn a_closed_session_is_opened_again_by_the_next_claim() {
     let mut world = World::session();
-    world.want(acquire(Life::Session, 0));
-    world.answer(&granted_in_session(Life::Session));
+    world.want(acquire(Lifetime::Session, 0));
+    world.answer(&granted_in_session(Lifetime::Session));
     world.take_heard();
-    let call = world.want(Want::CloseSession);
+    let call = world.want(ClientCall::CloseSession);
     assert_eq!(world.take_heard(), [lost(Loss::Session)], "at the send");
     let session = SESSION;
     world.answer(&decided(Answer::SessionClosed { session }, None));
     assert!(is_ok(&world.heard[0], call));
     world.pass(60_000);
     assert!(world.asked.is_empty(), "nothing is kept alive");
-    world.want(acquire(Life::Session, 0));
+    world.want(acquire(Lifetime::Session, 0));
     assert!(matches!(
         world.asked[0].request.ask,
-        Ask::OpenSession { .. }
+        ClientRequest::OpenSession { .. }
     ));
 }
 
@@ -290,7 +296,7 @@ fn a_closed_session_is_opened_again_by_the_next_claim() {
 fn the_same_seed_and_inputs_give_the_same_bytes() {
     let run = || {
         let mut world = World::session();
-        world.want(acquire(Life::Session, 0));
+        world.want(acquire(Lifetime::Session, 0));
         world.pass(5_000);
         world.server_dies();
         world.pass(20_000);
@@ -345,7 +351,7 @@ fn it_notices_another_configuration_and_forgets_it_for_no_older_one() {
     for (server, known) in [(&after, &after), (&before, &after), (&forked, &forked)] {
         world.pass(3_400);
         let asked = world.asked.remove(0);
-        assert!(matches!(asked.request.ask, Ask::KeepAlive { .. }));
+        assert!(matches!(asked.request.ask, ClientRequest::KeepAlive { .. }));
         world.reply_under(server, asked.number, &kept());
         assert_eq!(world.client.config(), Some(known.shared().mark()));
     }

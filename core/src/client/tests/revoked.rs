@@ -19,7 +19,7 @@ fn kept_but(left_ms: u64) -> Reply {
     let answer = Answer::KeptAlive {
         session: SESSION,
         ttl_ms: 10_000,
-        taken: vec![Taken {
+        taken: vec![TakenGrant {
             fence: FENCE,
             remaining_ms: left_ms,
         }],
@@ -33,7 +33,7 @@ fn heard(world: &mut World) -> (u64, u64) {
     let heard = world.take_heard();
     let Some(Output::Grant {
         fence: FENCE,
-        news: News::Revoked { until, last },
+        news: GrantEvent::Revoked { until, last },
     }) = heard.last()
     else {
         panic!("{heard:?}")
@@ -55,7 +55,10 @@ fn a_lease_is_renewed_to_its_end_and_then_given_back() {
     assert_eq!(heard(&mut world), (10_989, 10_989));
     world.pass(4_000);
     let renewed = world.answer(&wanted_back(7_000, 7_000));
-    assert!(matches!(renewed.ask, Ask::Renew { .. }), "{renewed:?}");
+    assert!(
+        matches!(renewed.ask, ClientRequest::Renew { .. }),
+        "{renewed:?}"
+    );
     assert_eq!(heard(&mut world), (6_993, 6_993));
     // No server answers any more. The user was told the end, so it needs no further message.
     world.pass(6_992);
@@ -63,7 +66,10 @@ fn a_lease_is_renewed_to_its_end_and_then_given_back() {
     world.pass(1);
     assert_eq!(world.take_heard(), [lost(Loss::Revoked)]);
     let last = world.asked.last().map(|asked| &asked.request.ask);
-    assert!(matches!(last, Some(Ask::Release { .. })), "{last:?}");
+    assert!(
+        matches!(last, Some(ClientRequest::Release { .. })),
+        "{last:?}"
+    );
 }
 
 /// A shorter ttl that the user requested counts, even if the end of the revoked grant is far away.
@@ -74,18 +80,21 @@ fn it_is_renewed_by_the_ttl_that_it_has() {
     world.answer(&granted(LEASE));
     let proof = proof(None);
     let ttl_ms = Some(3_000);
-    world.want(Want::Ask(Ask::Renew { proof, ttl_ms }));
+    world.want(ClientCall::Ask(ClientRequest::Renew { proof, ttl_ms }));
     world.answer(&wanted_back(3_000, 600_000));
     world.pass(1_000);
     let renewed = world.answer(&wanted_back(3_000, 599_000));
-    assert!(matches!(renewed.ask, Ask::Renew { .. }), "{renewed:?}");
+    assert!(
+        matches!(renewed.ask, ClientRequest::Renew { .. }),
+        "{renewed:?}"
+    );
 }
 
 #[test]
 fn a_session_lives_on_without_it() {
     let mut world = World::session();
-    world.want(acquire(Life::Session, 0));
-    world.answer(&granted_in_session(Life::Session));
+    world.want(acquire(Lifetime::Session, 0));
+    world.answer(&granted_in_session(Lifetime::Session));
     world.pass(3_334);
     world.answer(&kept_but(5_000));
     assert_eq!(heard(&mut world), (4_994, 4_994));
@@ -100,12 +109,12 @@ fn a_session_lives_on_without_it() {
 #[test]
 fn a_grant_whose_answer_comes_later_has_that_end_too() {
     let mut world = World::session();
-    world.want(acquire(Life::Session, 60_000));
+    world.want(acquire(Lifetime::Session, 60_000));
     let claim = world.asked.remove(0).number;
     world.pass(3_334);
     world.answer(&kept_but(5_000));
     world.pass(1_000);
-    world.reply(claim, &granted_in_session(Life::Session));
+    world.reply(claim, &granted_in_session(Lifetime::Session));
     assert_eq!(heard(&mut world), (3_994, 3_994));
 }
 
@@ -113,8 +122,8 @@ fn a_grant_whose_answer_comes_later_has_that_end_too() {
 #[test]
 fn what_is_heard_too_late_is_over_at_once() {
     let mut world = World::session();
-    world.want(acquire(Life::Session, 0));
-    world.answer(&granted_in_session(Life::Session));
+    world.want(acquire(Lifetime::Session, 0));
+    world.answer(&granted_in_session(Lifetime::Session));
     world.pass(3_334);
     world.take_heard();
     world.pass(1_000);

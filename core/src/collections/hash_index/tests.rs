@@ -8,7 +8,7 @@ use core::cell::Cell;
 fn the_tables_of_an_index_grow_at_different_times() {
     const BATCH: u32 = 4_000;
     let hash = |at: Ref<()>| hash64(&at.raw().to_le_bytes());
-    let (mut index, moved) = (Index::default(), Cell::new(0));
+    let (mut index, moved) = (HashIndex::default(), Cell::new(0));
     for raw in 1..=60 * BATCH {
         let at = Ref::from_raw(raw).unwrap();
         index.insert(hash(at), at, |at| {
@@ -27,10 +27,10 @@ fn records_are_found_before_and_after_the_single_table_is_split() {
     let hash = |at: Ref<()>| hash64(&at.raw().to_le_bytes());
     let all = |count| (1..=count as u32).map(|raw| Ref::from_raw(raw).unwrap());
     for (count, tables) in [(SINGLE_MAX, 1), (SINGLE_MAX + 1, SHARDS)] {
-        let mut grown = Index::default();
+        let mut grown = HashIndex::default();
         all(count).for_each(|at| grown.insert(hash(at), at, hash));
         let hashed = all(count).map(|at| (hash(at), at)).collect();
-        let built = Index::of(hashed, |a, b| a == b, hash).unwrap();
+        let built = HashIndex::of(hashed, |a, b| a == b, hash).unwrap();
         for mut index in [grown, built] {
             assert_eq!(index.shards.len(), tables);
             for at in all(count) {

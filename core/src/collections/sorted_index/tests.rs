@@ -4,7 +4,7 @@ use alloc::collections::BTreeSet;
 
 #[test]
 fn it_is_an_ordered_set_whose_blocks_stay_filled() {
-    let (mut sorted, mut model) = (Sorted::<()>::default(), BTreeSet::new());
+    let (mut sorted, mut model) = (SortedIndex::<()>::default(), BTreeSet::new());
     for step in 0..6_000u32 {
         let raw = (hash64(&step.to_le_bytes()) % 200) as u32 + 1;
         let (at, position) = (

@@ -14,11 +14,11 @@ const LEVELS: usize = 6;
 /// A tree of bits in which each node has 64 children. A bit of the lowest level means that a slot
 /// is free. A bit above means that the word below it is not zero.
 #[derive(Debug, Default)]
-pub(super) struct Free {
+pub(super) struct FreeSlots {
     levels: [Vec<u64>; LEVELS],
 }
 
-impl Free {
+impl FreeSlots {
     /// Returns the lowest free slot.
     pub(super) fn lowest(&self) -> Option<usize> {
         let mut at = 0;

@@ -27,14 +27,14 @@ type Swept = Vec<(usize, u32)>;
 
 /// A table, and what should be in it.
 #[derive(Default)]
-struct Both {
+struct TableWithModel {
     table: Table<u32>,
     live: Vec<(Ref<u32>, u32)>,
     groups: usize,
     swept: Swept,
 }
 
-impl Both {
+impl TableWithModel {
     fn run(&mut self, steps: &[Step]) {
         for step in steps {
             match step {
@@ -93,7 +93,7 @@ proptest! {
     /// began, slot for slot: nothing twice, nothing lost, nothing new.
     #[test]
     fn a_sweep_gives_the_image_at_its_beginning(before in steps(), during in steps()) {
-        let mut both = Both::default();
+        let mut both = TableWithModel::default();
         both.run(&before);
         let image_before = image(&both.table);
         both.groups = 0;

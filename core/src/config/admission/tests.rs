@@ -14,15 +14,19 @@ fn member(node: NodeId) -> Member {
     }
 }
 
-fn changed(shared: &Shared, rules: Admission, change: &Change) -> Result<Shared, Refused> {
+fn changed(
+    shared: &SharedConfig,
+    rules: AdmissionRules,
+    change: &Change,
+) -> Result<SharedConfig, Refused> {
     let last = shared.mark().change;
     let at = (Slot::new(last.get() + 1), ClusterTime::ZERO);
     shared.apply_by(rules, at, "", last, change)
 }
 
 /// A cluster of one, and a server that waits for approval.
-fn joined(rules: Admission) -> Shared {
-    let first = Shared::genesis(ClusterId([7; 16]), alloc::vec![member(NodeId::new(1))]);
+fn joined(rules: AdmissionRules) -> SharedConfig {
+    let first = SharedConfig::genesis(ClusterId([7; 16]), alloc::vec![member(NodeId::new(1))]);
     let invite = Change::Invite {
         secret_hash: SECRET,
         role: Role::Voter,
@@ -39,26 +43,34 @@ fn joined(rules: Admission) -> Shared {
 
 #[test]
 fn no_change_but_an_approval_admits_a_server_that_waits() {
-    let (waiting, node) = (joined(Admission::Strict), NEW);
+    let (waiting, node) = (joined(AdmissionRules::Strict), NEW);
     for role in [Role::Voter, Role::QuorumOnly, Role::Observer] {
-        let refused = changed(&waiting, Admission::Strict, &Change::Role { node, role });
+        let refused = changed(
+            &waiting,
+            AdmissionRules::Strict,
+            &Change::Role { node, role },
+        );
         assert!(refused.is_err(), "{role:?}");
     }
     let role = Change::Role {
         node,
         role: Role::Voter,
     };
-    let refused = changed(&waiting, Admission::Strict, &role);
+    let refused = changed(&waiting, AdmissionRules::Strict, &role);
     assert_eq!(refused, Err(ChangeConflict::AwaitsApproval.into()));
     let drains = true;
     for other in [Change::Member(member(node)), Change::Drain { node, drains }] {
-        let next = changed(&waiting, Admission::Strict, &other).unwrap();
+        let next = changed(&waiting, AdmissionRules::Strict, &other).unwrap();
         assert!(next.awaits_approval(node), "{other:?}");
     }
-    let approved = changed(&waiting, Admission::Strict, &Change::Approve { node });
+    let approved = changed(&waiting, AdmissionRules::Strict, &Change::Approve { node });
     assert!(!approved.unwrap().awaits_approval(node));
     // Servers of earlier releases apply the entry, and all must reach the same state.
-    let lenient = changed(&joined(Admission::Lenient), Admission::Lenient, &role);
+    let lenient = changed(
+        &joined(AdmissionRules::Lenient),
+        AdmissionRules::Lenient,
+        &role,
+    );
     assert!(!lenient.unwrap().awaits_approval(node));
 }
 
@@ -69,13 +81,20 @@ fn a_used_invitation_outlasts_the_history_but_not_its_end_or_its_server() {
         node: NEW,
         until: END,
     });
-    assert_eq!(joined(Admission::Lenient).used_invite(&SECRET), used);
-    let (mut shared, other) = (joined(Admission::Strict), Change::Policy(Policy::default()));
+    assert_eq!(joined(AdmissionRules::Lenient).used_invite(&SECRET), used);
+    let (mut shared, other) = (
+        joined(AdmissionRules::Strict),
+        Change::Policy(Policy::default()),
+    );
     for _ in 0..CONFIG_HISTORY_MAX {
-        shared = changed(&shared, Admission::Strict, &other).unwrap();
+        shared = changed(&shared, AdmissionRules::Strict, &other).unwrap();
     }
     assert_eq!(shared.used_invite(&SECRET), used);
-    let removed = changed(&shared, Admission::Strict, &Change::Remove { node: NEW });
+    let removed = changed(
+        &shared,
+        AdmissionRules::Strict,
+        &Change::Remove { node: NEW },
+    );
     assert_eq!(removed.unwrap().used_invite(&SECRET), None);
     let expired = shared.apply(Slot::new(999), END, "", shared.mark().change, &other);
     assert_eq!(expired.unwrap().used_invite(&SECRET), None);
@@ -83,7 +102,10 @@ fn a_used_invitation_outlasts_the_history_but_not_its_end_or_its_server() {
 
 #[test]
 fn only_a_configuration_with_a_used_invitation_has_version_4() {
-    let (lenient, strict) = (joined(Admission::Lenient), joined(Admission::Strict));
+    let (lenient, strict) = (
+        joined(AdmissionRules::Lenient),
+        joined(AdmissionRules::Strict),
+    );
     assert_ne!(lenient.mark(), strict.mark());
     assert_eq!((lenient.encode()[0], strict.encode()[0]), (1, 4));
     // No closed zones, rates, rules or keys; one invitation, of server 2, until 1 s.
@@ -94,5 +116,5 @@ fn only_a_configuration_with_a_used_invitation_has_version_4() {
     ]
     .concat();
     assert!(strict.encode().ends_with(&end), "{:?}", strict.encode());
-    assert_eq!(Shared::parse(&strict.encode()), Ok(strict));
+    assert_eq!(SharedConfig::parse(&strict.encode()), Ok(strict));
 }

@@ -60,7 +60,7 @@ fn changed(of: &Bootstrap, change: impl Fn(&mut BootstrapMessage)) -> BootstrapM
 fn it_agrees_when_all_are_there_and_founds_when_all_agreed() {
     let mut one = alone(1, 3);
     let (two, three) = (alone(2, 3), alone(3, 3));
-    let silent = (NodeId::new(3), Obstacle::Silent);
+    let silent = (NodeId::new(3), BootstrapObstacle::Silent);
     assert_eq!(
         judged(&one, &[message(&two)]),
         BootstrapStep::Wait(vec![silent])
@@ -70,7 +70,7 @@ fn it_agrees_when_all_are_there_and_founds_when_all_agreed() {
     };
     assert_eq!(record.agreed, Some(founders(&ALL)));
     one.kept(record);
-    let not_yet = (NodeId::new(3), Obstacle::NotYet);
+    let not_yet = (NodeId::new(3), BootstrapObstacle::NotYet);
     let two = agreed(2, &ALL);
     let wait = BootstrapStep::Wait(vec![not_yet]);
     assert_eq!(judged(&one, &[message(&two), message(&three)]), wait);
@@ -89,7 +89,7 @@ fn a_server_may_be_absent_after_it_agreed_and_not_before() {
     let (two, three) = (agreed(2, &ALL), agreed(3, &ALL));
     let mut one = alone(1, 3);
     one.hear(&message(&three));
-    let silent = BootstrapStep::Wait(vec![(NodeId::new(3), Obstacle::Silent)]);
+    let silent = BootstrapStep::Wait(vec![(NodeId::new(3), BootstrapObstacle::Silent)]);
     assert_eq!(
         judged(&one, &[message(&two)]),
         silent,
@@ -172,7 +172,10 @@ fn a_server_that_disagrees_is_named_with_the_reason() {
         panic!("another server answers");
     };
     let found = NodeId::new(2);
-    assert_eq!(obstacles[1], (NodeId::new(3), Obstacle::Member { found }));
+    assert_eq!(
+        obstacles[1],
+        (NodeId::new(3), BootstrapObstacle::Member { found })
+    );
 }
 
 #[test]
@@ -189,7 +192,7 @@ fn what_was_kept_is_gone_on_with() {
     let again = Bootstrap::begin(config(1, 3), Some(kept.clone()), drawn).unwrap();
     assert_eq!(again.record(), &kept);
     let other = Bootstrap::begin(config(1, 2), Some(kept), drawn);
-    assert_eq!(other.unwrap_err(), OtherList);
+    assert_eq!(other.unwrap_err(), MemberListMismatch);
 }
 
 #[test]
@@ -226,7 +229,7 @@ fn a_record_is_read_as_it_was_written_or_not_at_all() {
     };
     assert_eq!(record.encode()[8..], golden);
     let unordered = [(2, 20), (1, 10)].map(|(node, at)| (NodeId::new(node), Incarnation::new(at)));
-    assert_eq!(Founders::try_from(unordered.to_vec()), Err(NotFounders));
+    assert_eq!(Founders::try_from(unordered.to_vec()), Err(InvalidFounders));
 }
 
 /// The disk of one server: its record, and whether it is formatted.
@@ -250,7 +253,7 @@ struct World {
 
 /// An error of a server, to check that the search would find it.
 #[derive(Clone, Copy, Eq, PartialEq)]
-enum Lie {
+enum InjectedBug {
     None,
     /// It founds when all others have answered, whether they agreed or not.
     FoundsAtOnce,
@@ -335,19 +338,19 @@ impl World {
         rounds
     }
 
-    fn after(&self, at: usize, step: BootstrapStep, lie: Lie) -> Vec<Self> {
+    fn after(&self, at: usize, step: BootstrapStep, lie: InjectedBug) -> Vec<Self> {
         let mut next = self.clone();
         let mut nexts = Vec::new();
         match step {
             BootstrapStep::Wait(_) => return nexts,
-            BootstrapStep::Keep(record) if lie == Lie::FoundsAtOnce => {
+            BootstrapStep::Keep(record) if lie == InjectedBug::FoundsAtOnce => {
                 next.founded.extend(record.agreed.clone());
                 next.disks[at].agreed = record.agreed;
                 next.disks[at].founded = true;
             }
             BootstrapStep::Keep(record) => {
                 next.disks[at].agreed = record.agreed;
-                if lie == Lie::AgreesAgain {
+                if lie == InjectedBug::AgreesAgain {
                     let mut crashed = next.clone();
                     crashed.speaks(at);
                     crashed.disks[at].agreed = None;
@@ -364,7 +367,7 @@ impl World {
         nexts
     }
 
-    fn nexts(&self, wipes_max: u64, lie: Lie) -> Vec<Self> {
+    fn nexts(&self, wipes_max: u64, lie: InjectedBug) -> Vec<Self> {
         let mut nexts = Vec::new();
         for at in 0..self.disks.len() {
             if !self.disks[at].founded {
@@ -403,7 +406,7 @@ fn node_at(at: usize) -> NodeId {
 }
 
 /// Visits every reachable world. Returns their number, or `None` if one of them is wrong.
-fn search(members: u64, wipes_max: u64, lie: Lie) -> Option<usize> {
+fn search(members: u64, wipes_max: u64, lie: InjectedBug) -> Option<usize> {
     let mut seen = BTreeSet::from([World::new(members)]);
     let mut left: Vec<World> = seen.iter().cloned().collect();
     let mut has_stood = false;
@@ -425,7 +428,7 @@ fn search(members: u64, wipes_max: u64, lie: Lie) -> Option<usize> {
 #[test]
 fn at_most_one_cluster_comes_of_a_list_whatever_is_lost_late_or_wiped() {
     for (members, wipes) in [(1, 2), (2, 3), (3, 2)] {
-        let worlds = search(members, wipes, Lie::None);
+        let worlds = search(members, wipes, InjectedBug::None);
         std::eprintln!("{members} members, {wipes} wiped disks: {worlds:?} worlds");
         assert!(worlds.is_some(), "{members} members, {wipes} wiped disks");
     }
@@ -433,6 +436,6 @@ fn at_most_one_cluster_comes_of_a_list_whatever_is_lost_late_or_wiped() {
 
 #[test]
 fn the_search_finds_a_server_that_bootstraps_too_soon() {
-    assert_eq!(search(3, 1, Lie::FoundsAtOnce), None);
-    assert_eq!(search(3, 1, Lie::AgreesAgain), None);
+    assert_eq!(search(3, 1, InjectedBug::FoundsAtOnce), None);
+    assert_eq!(search(3, 1, InjectedBug::AgreesAgain), None);
 }

@@ -21,12 +21,12 @@ fn member(number: u64, role: Role) -> Member {
     }
 }
 
-fn cluster(size: u64) -> Shared {
+fn cluster(size: u64) -> SharedConfig {
     let members = (1..=size).map(|number| member(number, Role::Voter));
-    Shared::genesis(ClusterId([7; 16]), members.collect()).unwrap()
+    SharedConfig::genesis(ClusterId([7; 16]), members.collect()).unwrap()
 }
 
-fn changed(shared: &Shared, change: &Change) -> Result<Shared, ChangeConflict> {
+fn changed(shared: &SharedConfig, change: &Change) -> Result<SharedConfig, ChangeConflict> {
     let now = shared.mark().change;
     let at = Slot::new(now.get() + 1);
     match shared.apply(at, ClusterTime::from_nanos(at.get()), "ann", now, change) {
@@ -41,7 +41,7 @@ fn add(number: u64, role: Role) -> Change {
 }
 
 /// The configuration after the next stop-sign, if there is one with these new members ready.
-fn turned(shared: &Shared, ready: &[u64]) -> Option<Shared> {
+fn turned(shared: &SharedConfig, ready: &[u64]) -> Option<SharedConfig> {
     let at = Slot::new(shared.mark().change.get() + 1);
     let next = shared.next_membership(at, |node| ready.contains(&node.get()))?;
     let mut shared = shared.turn(at, ClusterTime::from_nanos(at.get()), &next);
@@ -49,7 +49,7 @@ fn turned(shared: &Shared, ready: &[u64]) -> Option<Shared> {
     Some(shared)
 }
 
-fn voters(shared: &Shared) -> Vec<u64> {
+fn voters(shared: &SharedConfig) -> Vec<u64> {
     let membership = shared.membership();
     let seats = membership.seats().iter();
     seats.map(|seat| seat.node.get()).collect()
@@ -161,7 +161,7 @@ fn a_voter_leaves_at_the_stop_sign_and_stays_reachable_until_the_epoch_works() {
     assert_eq!(left.membership(), next);
     left.forget_leaving();
     assert!(left.leaving().is_empty());
-    assert_eq!(Shared::parse(&left.encode()), Ok(left));
+    assert_eq!(SharedConfig::parse(&left.encode()), Ok(left));
 }
 
 #[test]
@@ -366,7 +366,7 @@ proptest! {
             prop_assert!(Membership::new(
                 shared.epoch(), Slot::new(0), shared.membership().seats().to_vec(),
             ).is_ok());
-            prop_assert_eq!(Shared::parse(&shared.encode()), Ok(shared.clone()));
+            prop_assert_eq!(SharedConfig::parse(&shared.encode()), Ok(shared.clone()));
         }
         let all: Vec<u64> = (1..100).collect();
         while let Some(next) = turned(&shared, &all) {

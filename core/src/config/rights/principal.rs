@@ -94,7 +94,7 @@ pub enum Unauthenticated {
     #[error("unknown API key: it was removed, or belongs to another cluster")]
     UnknownKey,
     /// The API key has expired.
-    #[error("this API key expired {} ago", Ago(*.ago))]
+    #[error("this API key expired {} ago", HumanDuration(*.ago))]
     Expired {
         /// How long ago it expired.
         ago: Duration,
@@ -102,9 +102,9 @@ pub enum Unauthenticated {
 }
 
 /// A duration for people, in the largest unit that fits.
-struct Ago(Duration);
+struct HumanDuration(Duration);
 
-impl fmt::Display for Ago {
+impl fmt::Display for HumanDuration {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let seconds = self.0.as_secs();
         let units = [(86_400, "day"), (3_600, "hour"), (60, "minute")];

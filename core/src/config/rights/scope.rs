@@ -7,12 +7,12 @@ use alloc::vec::Vec;
 
 /// The locks of one zone on which one user may do one thing.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub struct Reach<'a> {
+pub struct PermittedLocks<'a> {
     is_all: bool,
     some: Vec<&'a Locks>,
 }
 
-impl Reach<'_> {
+impl PermittedLocks<'_> {
     /// All locks.
     pub const ALL: Self = Self {
         is_all: true,
@@ -72,15 +72,15 @@ impl Rights {
 
     /// The locks of `zone` on which a user may do `verb`. Without a zone, only rules for all zones
     /// count.
-    pub fn reach(&self, user: &str, verb: Verb, zone: Option<ZoneId>) -> Reach<'_> {
+    pub fn reach(&self, user: &str, verb: Verb, zone: Option<ZoneId>) -> PermittedLocks<'_> {
         if user == ROOT || user == SERVER && verb == Verb::Read {
-            return Reach::ALL;
+            return PermittedLocks::ALL;
         }
         let rights = self.rights_of(user).filter(|right| {
             right.verb.allows(verb) && (right.zone.is_none() || right.zone == zone)
         });
         let some: Vec<&Locks> = rights.map(|right| &right.locks).collect();
-        Reach {
+        PermittedLocks {
             is_all: some.contains(&&Locks::All),
             some,
         }

@@ -4,7 +4,7 @@ use crate::base::limits::{
     API_KEY_MS_MAX, CONFIG_BYTES_MAX, CONFIG_HISTORY_MAX, HOLDER_BYTES_MAX, ZONE_NAME_BYTES_MAX,
     ZONES_MAX,
 };
-use crate::config::{Change, FormError, Member, Policy, Quota, Refused, Shared, Zone};
+use crate::config::{Change, FormError, Member, Policy, Quota, Refused, SharedConfig, Zone};
 use alloc::string::ToString;
 use alloc::{format, vec};
 use core::num::NonZeroU32;
@@ -12,15 +12,15 @@ use core::num::NonZeroU32;
 const GOLDEN: &str = "0307070707070707070707070707070707f7e98df9eca5a4a21901010100000000000001000764656661756c74000000000000010000000301a8cbeb94fcc3f38ee8010103616e6e100263696ab9f1eb8f7d3388f4f9d586f66e99fd54080df2c446f0e58668b09c08a16dd080d8c4bd75000002a0c1d1affc97a2db87010203616e6e110263690101076465706c6f792f0100000003ceb6cdddfeadda8c490303616e6e0f01000001010263690101076465706c6f792f01000000016ab9f1eb8f7d3388f4f9d586f66e99fd54080df2c446f0e58668b09c08a16dd002636981808cedb2ba8238";
 const YEAR_MS: u64 = 365 * 24 * 3_600_000;
 
-fn genesis() -> Shared {
+fn genesis() -> SharedConfig {
     let member = |node| Member {
         node: NodeId::new(node),
         ..Member::default()
     };
-    Shared::genesis(ClusterId([7; 16]), vec![member(1)]).unwrap()
+    SharedConfig::genesis(ClusterId([7; 16]), vec![member(1)]).unwrap()
 }
 
-fn try_change(shared: &Shared, change: &Change) -> Result<Shared, Refused> {
+fn try_change(shared: &SharedConfig, change: &Change) -> Result<SharedConfig, Refused> {
     let (at, seen) = (shared.mark().change.get() + 1, shared.mark().change);
     shared.apply(
         Slot::new(at),
@@ -31,11 +31,11 @@ fn try_change(shared: &Shared, change: &Change) -> Result<Shared, Refused> {
     )
 }
 
-fn changed(shared: &Shared, change: &Change) -> Shared {
+fn changed(shared: &SharedConfig, change: &Change) -> SharedConfig {
     try_change(shared, change).unwrap()
 }
 
-fn refused(shared: &Shared, change: &Change) -> ChangeConflict {
+fn refused(shared: &SharedConfig, change: &Change) -> ChangeConflict {
     match try_change(shared, change) {
         Err(Refused::Unfit(why)) => why,
         other => panic!("{other:?}"),
@@ -226,7 +226,7 @@ fn what_is_no_rule_is_refused_before_it_is_proposed() {
     );
 }
 
-fn sample() -> Shared {
+fn sample() -> SharedConfig {
     let shared = changed(&genesis(), &key("ci", "k1", false));
     let deploy = rule("ci", Verb::Lock, under("deploy/"), Some(0));
     let shared = changed(&shared, &Change::Allow(deploy));
@@ -238,9 +238,9 @@ fn golden_bytes() {
     let bytes = sample().encode();
     let hex: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
     assert_eq!(hex, GOLDEN);
-    assert_eq!(Shared::parse(&bytes), Ok(sample()));
+    assert_eq!(SharedConfig::parse(&bytes), Ok(sample()));
     for len in 0..bytes.len() {
-        assert!(Shared::parse(&bytes[..len]).is_err(), "{len}");
+        assert!(SharedConfig::parse(&bytes[..len]).is_err(), "{len}");
     }
 }
 
@@ -250,7 +250,7 @@ fn golden_bytes() {
 fn a_configuration_without_users_is_written_as_before() {
     let plain = changed(&genesis(), &Change::Policy(Policy::default()));
     assert_eq!((plain.encode()[0], sample().encode()[0]), (1, 3));
-    let twin = Shared {
+    let twin = SharedConfig {
         rights: sample().rights().clone(),
         ..plain.clone()
     };
@@ -266,7 +266,7 @@ fn what_could_not_be_is_not_believed() {
         let mut shared = sample();
         shared.rights.rules.push(rule);
         matches!(
-            Shared::parse(&shared.encode()),
+            SharedConfig::parse(&shared.encode()),
             Err(FormError::Impossible(_))
         )
     };
@@ -286,7 +286,7 @@ fn what_is_too_long_to_be_written_is_not_believed() {
         .unwrap();
     let with_name = |len| {
         let name = postcard::to_allocvec(&"x".repeat(len)).unwrap();
-        Shared::parse(&[&bytes[..at], &name, &bytes[at + 3..]].concat())
+        SharedConfig::parse(&[&bytes[..at], &name, &bytes[at + 3..]].concat())
     };
     assert!(with_name(1000).is_ok());
     let too_long = FormError::Impossible("it is too long");
@@ -387,7 +387,7 @@ fn a_right_that_is_given_again_gets_the_new_limits() {
     for locks in [7, 0] {
         shared = changed(&shared, &Change::Allow(limited(locks)));
         assert_eq!(shared.rights().rules(), [limited(locks)]);
-        assert_eq!(Shared::parse(&shared.encode()), Ok(shared.clone()));
+        assert_eq!(SharedConfig::parse(&shared.encode()), Ok(shared.clone()));
     }
     let shared = changed(&shared, &Change::Disallow(limited(3)));
     assert!(shared.rights().rules().is_empty());

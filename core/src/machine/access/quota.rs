@@ -5,13 +5,13 @@ use crate::base::level::Level;
 use crate::config::{Enforcement, UserLimits, UserQuota};
 use crate::machine::Machine;
 use crate::protocol::answer::{Refusal, UserFull};
-use crate::protocol::command::{Acquire, Client, Command, Operation};
-use crate::protocol::lock_set::Parts;
+use crate::protocol::command::{Acquire, Command, Operation, RetryIdentity};
+use crate::protocol::lock_set::LockSet;
 use alloc::boxed::Box;
 use core::num::NonZeroU32;
 
 /// How many locks a user has in a zone, and the limits there.
-pub(in crate::machine) struct Allowance<'a> {
+pub(in crate::machine) struct UserAllowance<'a> {
     user: &'a str,
     zone: &'a str,
     limits: UserLimits<'a>,
@@ -19,9 +19,9 @@ pub(in crate::machine) struct Allowance<'a> {
     has: usize,
 }
 
-impl Allowance<'_> {
+impl UserAllowance<'_> {
     /// Refuses a claim that would give the user `wanted` of these locks, if that is too many.
-    pub(in crate::machine) fn check(&self, parts: &Parts, wanted: usize) -> Result<(), Refusal> {
+    pub(in crate::machine) fn check(&self, parts: &LockSet, wanted: usize) -> Result<(), Refusal> {
         let keys = parts.iter().map(|part| part.key.as_bytes());
         let quotas = keys.map(|key| self.limits.of(Some(key)));
         let max = quotas.fold(UserQuota::NONE, UserQuota::and).locks;
@@ -43,14 +43,14 @@ impl Acquire {
 
 impl Machine {
     /// Whether a request is known from an earlier attempt, so that it starts nothing new.
-    pub(crate) fn has_request(&self, zone: ZoneId, client: Client) -> bool {
+    pub(crate) fn has_request(&self, zone: ZoneId, client: RetryIdentity) -> bool {
         match client {
-            Client::None => false,
-            Client::Key(id) => {
+            RetryIdentity::None => false,
+            RetryIdentity::Key(id) => {
                 let known = self.requests.get(zone, &id);
                 known.is_some_and(|known| known.forget_at > self.stamp)
             }
-            Client::Session { id, seq, .. } => {
+            RetryIdentity::Session { id, seq, .. } => {
                 let session = self.session_of(zone, id).map(|at| self.sessions.at(at));
                 let mut answers = session.into_iter().flat_map(|session| &session.answers);
                 answers.any(|answer| answer.seq == seq)
@@ -63,7 +63,7 @@ impl Machine {
         &'a self,
         zone: ZoneId,
         user: &'a [u8],
-    ) -> Option<Allowance<'a>> {
+    ) -> Option<UserAllowance<'a>> {
         let rights = self.shared.rights();
         let is_enforced = self.level >= Level::IN_TIME && rights.enforcement() == Enforcement::On;
         let name = core::str::from_utf8(user).unwrap_or_default();
@@ -72,7 +72,7 @@ impl Machine {
             return None;
         }
 
-        Some(Allowance {
+        Some(UserAllowance {
             user: name,
             zone: self.shared.zones().get(&zone).map_or("", |zone| &zone.name),
             limits: rights.limits(name, zone),

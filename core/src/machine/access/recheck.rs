@@ -6,15 +6,15 @@
 
 use crate::base::ids::{TicketId, ZoneId};
 use crate::collections::table::Ref;
-use crate::config::Shared;
+use crate::config::SharedConfig;
 use crate::machine::store::records::Ticket;
-use crate::machine::{Machine, Origin};
+use crate::machine::{LogPosition, Machine};
 use alloc::vec::Vec;
 use core::ops::Bound::{Excluded, Unbounded};
 
 /// A pass over the waiting claims, in the order of their zones and IDs.
 #[derive(Clone, Copy, Debug, Default)]
-pub(in crate::machine) struct Recheck {
+pub(in crate::machine) struct RecheckPass {
     /// Whether a user may have lost a right.
     pub(in crate::machine) rights: bool,
     /// Whether a server has stopped taking clients.
@@ -30,7 +30,7 @@ pub(in crate::machine) struct Recheck {
 
 impl Machine {
     /// Begins a pass if the present entry has taken something from the configuration `old`.
-    pub(in crate::machine) fn plan_recheck(&mut self, old: &Shared) {
+    pub(in crate::machine) fn plan_recheck(&mut self, old: &SharedConfig) {
         let (had, has) = (old.rights(), self.shared.rights());
         let rights =
             had.enforcement() != has.enforcement() || !has.rules().starts_with(had.rules());
@@ -38,10 +38,10 @@ impl Machine {
         let servers = nodes.any(|node| old.takes_clients(node) && !self.shared.takes_clients(node));
         if rights || servers {
             let running = self.recheck.unwrap_or_default();
-            self.recheck = Some(Recheck {
+            self.recheck = Some(RecheckPass {
                 rights: rights || running.rights,
                 servers: servers || running.servers,
-                before: Origin::after(self.applied.next()).ticket(),
+                before: LogPosition::after(self.applied.next()).ticket(),
                 after: running.after,
                 again: self.recheck.is_some(),
             });
@@ -62,7 +62,7 @@ impl Machine {
                 break;
             }
         }
-        self.recheck = (last.is_some() || recheck.again).then(|| Recheck {
+        self.recheck = (last.is_some() || recheck.again).then(|| RecheckPass {
             after: last.unwrap_or_default(),
             again: last.is_some() && recheck.again,
             ..recheck
@@ -75,7 +75,10 @@ impl Machine {
         }
     }
 
-    fn unchecked_claims(&self, recheck: Recheck) -> impl Iterator<Item = (Ref<Ticket>, &Ticket)> {
+    fn unchecked_claims(
+        &self,
+        recheck: RecheckPass,
+    ) -> impl Iterator<Item = (Ref<Ticket>, &Ticket)> {
         let (first, last) = recheck.after;
         self.zones.range(first..).flat_map(move |(zone, _)| {
             let from = if *zone == first {

@@ -11,7 +11,7 @@ use crate::base::level::Level;
 use crate::base::limits::CONFIG_HISTORY_MAX;
 use crate::base::time::ClusterTime;
 use crate::collections::table::Ref;
-use crate::config::{Enforcement, Reach, Verb};
+use crate::config::{Enforcement, PermittedLocks, Verb};
 use crate::machine::Machine;
 use crate::machine::store::records::Ticket;
 use crate::protocol::command::{Command, Operation};
@@ -67,7 +67,7 @@ impl Machine {
     }
 
     /// The locks of a zone for which a user has a right. None if there is no limit.
-    fn reach_of(&self, zone: ZoneId, user: &[u8], verb: Verb) -> Option<Reach<'_>> {
+    fn reach_of(&self, zone: ZoneId, user: &[u8], verb: Verb) -> Option<PermittedLocks<'_>> {
         let rights = self.shared.rights();
         let is_enforced = self.level >= Level::IN_TIME && rights.enforcement() == Enforcement::On;
         let user = core::str::from_utf8(user).ok();
@@ -77,7 +77,7 @@ impl Machine {
     }
 
     /// Whether a claim is for a lock outside of `reach`.
-    fn wants_more_than(&self, ticket: &Ticket, reach: &Reach<'_>) -> bool {
+    fn wants_more_than(&self, ticket: &Ticket, reach: &PermittedLocks<'_>) -> bool {
         // A claim for any of several locks returns to the others if its offer ends.
         let others = ticket.callers.iter().flat_map(|callers| &callers.others);
         let others = others.map(|part| part.key.as_bytes());

@@ -6,11 +6,13 @@ use crate::base::level::Level;
 use crate::base::limits::DEDUPE_MS;
 use crate::base::time::ClusterTime;
 use crate::collections::table::Ref;
-use crate::machine::store::records::{Numbered, Outcome, Request, Requester, Session};
-use crate::machine::{Machine, Origin, u64_of};
+use crate::machine::store::records::{
+    KeyedRequest, NumberedOutcome, RequestOutcome, Requester, Session,
+};
+use crate::machine::{LogPosition, Machine, u64_of};
 use crate::protocol::answer::{Answer, Event, Refusal, Table as Limited};
-use crate::protocol::command::{Acquire, Client, Command, Force, Operation, Write};
-use crate::protocol::lock_set::Parts;
+use crate::protocol::command::{Acquire, Command, Force, Operation, RetryIdentity, Write};
+use crate::protocol::lock_set::LockSet;
 use crate::protocol::log_codec;
 use crate::protocol::tags::Tags;
 use alloc::boxed::Box;
@@ -22,13 +24,13 @@ use core::time::Duration;
 pub(in crate::machine) enum RequestSource {
     /// A client whose retries are not recognized.
     Anonymous,
-    Key(Ref<Request>),
+    Key(Ref<KeyedRequest>),
     Session(Ref<Session>, RequestSeq),
 }
 
 impl RequestSource {
     /// The client's key, which stays in memory as long as its grant.
-    pub(in crate::machine) const fn request(self) -> Option<Ref<Request>> {
+    pub(in crate::machine) const fn request(self) -> Option<Ref<KeyedRequest>> {
         match self {
             Self::Key(request) => Some(request),
             Self::Anonymous | Self::Session(..) => None,
@@ -196,7 +198,7 @@ fn fixed(scratch: &mut Vec<u8>, kind: u8, numbers: &[u64]) {
     bytes.for_each(|bytes| scratch.extend_from_slice(&bytes));
 }
 
-fn put_parts(scratch: &mut Vec<u8>, parts: &Parts) {
+fn put_parts(scratch: &mut Vec<u8>, parts: &LockSet) {
     for part in parts.iter() {
         let (mode, n, capacity) = part.mode.numbers();
         let key = part.key.as_bytes();
@@ -213,7 +215,7 @@ impl Answer {
     }
 }
 
-impl Outcome {
+impl RequestOutcome {
     fn of(answer: &Answer) -> Self {
         if let Answer::Released {
             fence,
@@ -251,7 +253,7 @@ impl Machine {
     /// Applies a command, unless it was applied before.
     pub(in crate::machine) fn execute(
         &mut self,
-        origin: Origin,
+        origin: LogPosition,
         command: &Command,
         events: &mut Vec<Event>,
     ) -> Answer {
@@ -274,15 +276,15 @@ impl Machine {
             return Answer::Refused(refusal);
         }
         match command.client {
-            Client::None if self.is_outdated(command) => Answer::Refused(Refusal::Outdated),
-            Client::None => {
+            RetryIdentity::None if self.is_outdated(command) => Answer::Refused(Refusal::Outdated),
+            RetryIdentity::None => {
                 let (answer, outcome) =
                     self.operate(origin, command, RequestSource::Anonymous, events);
                 self.note_caller(outcome.as_ref(), (command, false), events);
                 answer
             }
-            Client::Key(id) => self.execute_keyed(origin, command, id, events),
-            Client::Session {
+            RetryIdentity::Key(id) => self.execute_keyed(origin, command, id, events),
+            RetryIdentity::Session {
                 id,
                 seq,
                 done_through,
@@ -304,7 +306,7 @@ impl Machine {
 
     fn execute_keyed(
         &mut self,
-        origin: Origin,
+        origin: LogPosition,
         command: &Command,
         id: RequestId,
         events: &mut Vec<Event>,
@@ -341,7 +343,7 @@ impl Machine {
             self.requests.forget(at);
             return answer;
         }
-        let outcome = outcome.unwrap_or_else(|| Outcome::of(&answer));
+        let outcome = outcome.unwrap_or_else(|| RequestOutcome::of(&answer));
         let bound = outcome.is_bound();
         *self.requests.outcome_mut(at) = outcome.clone();
         if !bound {
@@ -353,7 +355,7 @@ impl Machine {
 
     fn execute_numbered(
         &mut self,
-        origin: Origin,
+        origin: LogPosition,
         command: &Command,
         (id, seq, done_through): (SessionId, RequestSeq, RequestSeq),
         events: &mut Vec<Event>,
@@ -394,11 +396,11 @@ impl Machine {
             self.operate(origin, command, RequestSource::Session(at, seq), events);
         // The session may have closed itself.
         if self.session_of(command.zone, id) == Some(at) && !answer.is_undecided() {
-            let outcome = outcome.unwrap_or_else(|| Outcome::of(&answer));
+            let outcome = outcome.unwrap_or_else(|| RequestOutcome::of(&answer));
             let answers = self.sessions.answers_mut(at);
             let place = answers.partition_point(|answer| answer.seq < seq);
             let numbered = outcome.clone();
-            answers.insert(place, Numbered { seq, hash, outcome });
+            answers.insert(place, NumberedOutcome { seq, hash, outcome });
             self.note_caller(Some(&numbered), (command, false), events);
         }
         answer
@@ -406,33 +408,33 @@ impl Machine {
 
     /// Whether the retry of a claim comes too late. It would keep the grant or the queue position,
     /// although its server may have forgotten it, and would never report that its client is gone.
-    fn is_late_copy(&self, outcome: &Outcome, command: &Command) -> bool {
+    fn is_late_copy(&self, outcome: &RequestOutcome, command: &Command) -> bool {
         outcome.is_bound() && self.is_outdated(command)
     }
 
     /// Notes that the server of a request has a client of the waiting claim.
     fn note_caller(
         &mut self,
-        outcome: Option<&Outcome>,
+        outcome: Option<&RequestOutcome>,
         (command, is_retry): (&Command, bool),
         events: &mut Vec<Event>,
     ) {
-        if let Some(Outcome::Waits(ticket)) = outcome {
+        if let Some(RequestOutcome::Waits(ticket)) = outcome {
             self.hear_caller(*ticket, (command.command_id, is_retry), events);
         }
     }
 
     /// The answer to a retry, which is the present state of the request.
-    fn replay(&self, outcome: &Outcome, command: &Command) -> Answer {
+    fn replay(&self, outcome: &RequestOutcome, command: &Command) -> Answer {
         match outcome {
-            Outcome::Open => panic!("a request is decided before the next one"),
-            Outcome::Granted { fence } => {
+            RequestOutcome::Open => panic!("a request is decided before the next one"),
+            RequestOutcome::Granted { fence } => {
                 let Some(at) = self.living_grant_under(command.zone, *fence) else {
                     return Answer::Refused(Refusal::Over);
                 };
                 Answer::Granted(self.describe(at, self.parts_held(at), true))
             }
-            Outcome::Waits(at) => {
+            RequestOutcome::Waits(at) => {
                 let ticket = self.tickets.at(*at);
                 if !self.is_ticket_alive(ticket) {
                     // The outcome itself follows as an event, when an entry has room for it.
@@ -447,7 +449,7 @@ impl Machine {
                 }
                 self.queued(ticket)
             }
-            Outcome::Released {
+            RequestOutcome::Released {
                 fence,
                 already,
                 entered,
@@ -456,12 +458,12 @@ impl Machine {
                 already: *already,
                 entered: *entered,
             },
-            Outcome::Said(answer) => (**answer).clone(),
+            RequestOutcome::Said(answer) => (**answer).clone(),
         }
     }
 
     /// Sets the answer for retries of a claim's request, because its ticket ended.
-    pub(in crate::machine) fn conclude(&mut self, requester: &Requester, outcome: Outcome) {
+    pub(in crate::machine) fn conclude(&mut self, requester: &Requester, outcome: RequestOutcome) {
         let from = match requester {
             Requester::Anonymous => RequestSource::Anonymous,
             Requester::Key(request) => RequestSource::Key(*request),
@@ -473,7 +475,10 @@ impl Machine {
     }
 
     /// The remembered outcome from which retries of a request are answered.
-    pub(in crate::machine) fn outcome_of(&mut self, from: RequestSource) -> Option<&mut Outcome> {
+    pub(in crate::machine) fn outcome_of(
+        &mut self,
+        from: RequestSource,
+    ) -> Option<&mut RequestOutcome> {
         match from {
             RequestSource::Anonymous => None,
             RequestSource::Key(request) => Some(self.requests.outcome_mut(request)),
@@ -488,7 +493,7 @@ impl Machine {
 
     /// Starts the time after which a remembered answer is forgotten, because no grant or ticket
     /// needs it any more.
-    pub(in crate::machine) fn forget_later(&mut self, at: Ref<Request>) {
+    pub(in crate::machine) fn forget_later(&mut self, at: Ref<KeyedRequest>) {
         let forget_at = self.stamp.plus(Duration::from_millis(DEDUPE_MS)).as_nanos();
         let forget_at =
             ClusterTime::from_nanos(forget_at.div_ceil(FORGET_STEP).saturating_mul(FORGET_STEP));

@@ -24,12 +24,12 @@ use core::time::Duration;
 pub(in crate::machine) struct SessionConnections {
     pub(in crate::machine) grace_ms: u32,
     /// The support of each server, ordered by server number.
-    pub(in crate::machine) servers: Vec<Support>,
+    pub(in crate::machine) servers: Vec<ServerSupport>,
 }
 
 /// How long a server supports a session.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(in crate::machine) struct Support {
+pub(in crate::machine) struct ServerSupport {
     /// The server's latest message about the session. Earlier ones that arrive late change nothing
     /// (rule 18).
     pub(in crate::machine) report: CommandId,
@@ -40,7 +40,7 @@ impl SessionConnections {
     pub(in crate::machine) fn new(grace_ms: u64, report: CommandId, until: ClusterTime) -> Self {
         Self {
             grace_ms: u32::try_from(grace_ms).unwrap_or(u32::MAX),
-            servers: Vec::from([Support { report, until }]),
+            servers: Vec::from([ServerSupport { report, until }]),
         }
     }
 
@@ -55,11 +55,11 @@ impl SessionConnections {
         match self.servers.get_mut(index) {
             Some(known) if known.report.node == report.node => {
                 if known.report < report {
-                    *known = Support { report, until };
+                    *known = ServerSupport { report, until };
                 }
             }
             _ => {
-                self.servers.insert(index, Support { report, until });
+                self.servers.insert(index, ServerSupport { report, until });
                 if self.servers.len() > HELD_UP_BY_MAX {
                     self.drop_weakest();
                 }

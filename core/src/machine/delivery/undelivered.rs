@@ -19,10 +19,10 @@ use crate::collections::table::Ref;
 use crate::machine::Machine;
 use crate::machine::lock::grant::millis;
 use crate::machine::store::records::{
-    Expiry, Grant, GrantState, Outcome, Requester, Session, Ticket, Told,
+    Expiry, Grant, GrantDelivery, GrantState, RequestOutcome, Requester, Session, Ticket,
 };
 use crate::protocol::answer::{Answer, Refusal};
-use crate::protocol::command::{Command, CommandId, Life, Operation, Unheard};
+use crate::protocol::command::{Command, CommandId, Lifetime, Operation, UndeliveredGrant};
 use alloc::boxed::Box;
 use alloc::vec;
 use alloc::vec::Vec;
@@ -30,7 +30,7 @@ use alloc::vec::Vec;
 impl Ticket {
     /// Whether it wants a grant without an end.
     pub(in crate::machine) fn is_static(&self) -> bool {
-        self.options().is_some_and(|it| it.life == Life::Static)
+        self.options().is_some_and(|it| it.life == Lifetime::Static)
     }
 
     /// The requests that are answered when the claim is granted, as its grant remembers them.
@@ -46,11 +46,11 @@ impl Machine {
     /// The request that is answered at once with a grant, as the grant remembers it.
     pub(in crate::machine) fn told(
         &self,
-        life: Life,
+        life: Lifetime,
         from: RequestSource,
         command_id: CommandId,
     ) -> Vec<CommandId> {
-        let counts = life == Life::Static && !matches!(from, RequestSource::Anonymous);
+        let counts = life == Lifetime::Static && !matches!(from, RequestSource::Anonymous);
         if counts && self.level >= Level::IN_TIME {
             vec![command_id]
         } else {
@@ -63,7 +63,7 @@ impl Machine {
     pub(in crate::machine) fn unheard(
         &mut self,
         zone: ZoneId,
-        unheard: Unheard,
+        unheard: UndeliveredGrant,
         by: CommandId,
     ) -> Result<Answer, Refusal> {
         let (fence, seq) = (unheard.fence, unheard.request);
@@ -124,9 +124,9 @@ impl Machine {
     /// A client repeats a claim that was granted. It may know of the grant from now on, so a static
     /// grant has no end.
     pub(in crate::machine) fn hear_of_grant(&mut self, from: RequestSource, command: &Command) {
-        let asks_for_static =
-            matches!(&command.operation, Operation::Acquire(claim) if claim.life == Life::Static);
-        let Some(Outcome::Granted { fence }) = self.outcome_of(from).filter(|_| asks_for_static)
+        let asks_for_static = matches!(&command.operation, Operation::Acquire(claim) if claim.life == Lifetime::Static);
+        let Some(RequestOutcome::Granted { fence }) =
+            self.outcome_of(from).filter(|_| asks_for_static)
         else {
             return;
         };
@@ -156,7 +156,7 @@ impl Machine {
         let state = if requests.len() > ANSWERED_MAX {
             GrantState::Held(expiry)
         } else {
-            GrantState::Told(Box::new(Told { expiry, requests }))
+            GrantState::Told(Box::new(GrantDelivery { expiry, requests }))
         };
         self.grants.change(at, |grant| grant.state = state);
     }

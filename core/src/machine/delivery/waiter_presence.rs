@@ -18,7 +18,7 @@ use crate::base::time::ClusterTime;
 use crate::collections::table::Ref;
 use crate::machine::Machine;
 use crate::machine::lock::deadlock::NewClaim;
-use crate::machine::lock::grant::Wanted;
+use crate::machine::lock::grant::WantedLock;
 use crate::machine::store::records::{Requester, Ticket, TicketAction};
 use crate::protocol::answer::{Answer, Event, Refusal};
 use crate::protocol::command::CommandId;
@@ -33,14 +33,14 @@ pub(in crate::machine) const SERVERS_MAX: usize = 2 * MEMBERS_MAX;
 
 /// The clients of a waiting claim that has no session or wants a static lock.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(in crate::machine) struct Callers {
+pub(in crate::machine) struct WaiterPresence {
     /// The last request for the claim that each server with a client took, ordered by server
     /// number.
     pub(in crate::machine) servers: Vec<CommandId>,
     /// When the wait ends, as its client requested. The ticket's own deadline is earlier while the
     /// claim is offered its locks or has no client.
     pub(in crate::machine) until: ClusterTime,
-    pub(in crate::machine) state: Presence,
+    pub(in crate::machine) state: PresenceState,
     /// Whether a client was told that the claim waits and to ask again at any time. The claim then
     /// needs no connected client.
     pub(in crate::machine) returns: bool,
@@ -51,7 +51,7 @@ pub(in crate::machine) struct Callers {
 
 /// Whether a waiting claim is served at its turn.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(in crate::machine) enum Presence {
+pub(in crate::machine) enum PresenceState {
     /// The claim is served at its turn.
     Here,
     /// The claim's server did not answer in time. Others go first until it does.
@@ -60,7 +60,7 @@ pub(in crate::machine) enum Presence {
     Left,
 }
 
-impl Presence {
+impl PresenceState {
     pub(in crate::machine) const ALL: [Self; 3] = [Self::Here, Self::Silent, Self::Left];
 
     /// The number in snapshots.
@@ -73,7 +73,7 @@ impl Presence {
     }
 }
 
-impl Callers {
+impl WaiterPresence {
     /// Whether a client may still wait, as far as the log knows.
     const fn may_be_there(&self) -> bool {
         self.returns || !self.servers.is_empty()
@@ -123,7 +123,7 @@ impl Ticket {
     pub(in crate::machine) fn be_offered(&mut self, until: ClusterTime) {
         (self.offered, self.deadline) = (true, until);
         if let Some(callers) = &mut self.callers {
-            callers.state = Presence::Here;
+            callers.state = PresenceState::Here;
         }
     }
 
@@ -135,7 +135,7 @@ impl Ticket {
             Requester::Session { .. } => !self.is_passed_over(),
         };
         let state = self.callers.as_ref().map(|callers| callers.state);
-        !stays && matches!(state, Some(Presence::Here | Presence::Silent))
+        !stays && matches!(state, Some(PresenceState::Here | PresenceState::Silent))
     }
 
     /// Whether this server has a client of the claim, as far as the log knows.
@@ -147,7 +147,7 @@ impl Ticket {
     /// Whether others go before this claim until a client of it is there again.
     pub(in crate::machine) fn is_passed_over(&self) -> bool {
         let callers = self.callers.as_ref();
-        callers.is_some_and(|callers| callers.state != Presence::Here)
+        callers.is_some_and(|callers| callers.state != PresenceState::Here)
     }
 }
 
@@ -167,10 +167,10 @@ impl Machine {
         }
         let until = self.tickets.at(at).deadline;
         let callers = self.tickets.callers_mut(at).get_or_insert_with(|| {
-            Box::new(Callers {
+            Box::new(WaiterPresence {
                 servers: Vec::new(),
                 until,
-                state: Presence::Here,
+                state: PresenceState::Here,
                 // A claim from before the log recorded clients may have some that the log does not
                 // know.
                 returns: is_retry,
@@ -178,7 +178,7 @@ impl Machine {
             })
         });
         callers.hear(command_id);
-        if callers.state != Presence::Here {
+        if callers.state != PresenceState::Here {
             self.come_back(at, command_id.node, events);
         }
     }
@@ -197,7 +197,7 @@ impl Machine {
         // A message of a server that has since reported that it has no client arrives late and
         // changes nothing.
         let callers = self.tickets.at(at).callers.as_ref();
-        let is_away = callers.is_some_and(|callers| callers.state != Presence::Here);
+        let is_away = callers.is_some_and(|callers| callers.state != PresenceState::Here);
         if is_away && callers.is_some_and(|callers| callers.index(command_id.node).is_ok()) {
             self.come_back(at, command_id.node, events);
         }
@@ -244,7 +244,7 @@ impl Machine {
     fn stand_again(&mut self, at: Ref<Ticket>, events: &mut Vec<Event>) {
         self.wait_for_others(at);
         if self.tickets.at(at).offered {
-            self.move_to(at, Presence::Silent); // at the front, the search would find the claim itself
+            self.move_to(at, PresenceState::Silent); // at the front, the search would find the claim itself
         }
         if self.deadlock_on_return(at).is_some() {
             // Also behind claims with the same time.
@@ -254,13 +254,13 @@ impl Machine {
                 return self.end_ticket(at, deadlock, events);
             }
         }
-        self.move_to(at, Presence::Here);
+        self.move_to(at, PresenceState::Here);
     }
 
     /// The deadlock that a passed-over claim would close at its own position.
     fn deadlock_on_return(&mut self, at: Ref<Ticket>) -> Option<Refusal> {
         let ticket = self.tickets.at(at);
-        let wanted: Vec<Wanted> = self.wanted_by(ticket).collect();
+        let wanted: Vec<WantedLock> = self.wanted_by(ticket).collect();
         let new_claim = NewClaim {
             queue_key: ticket.own_queue_key(),
             session: ticket.session(),
@@ -412,7 +412,7 @@ impl Machine {
         match &ticket.requester {
             Requester::Anonymous => self.end_ticket(at, Refusal::Cancelled, events),
             Requester::Key(_) if ticket.converts().is_none() => {
-                self.pass_over(at, Presence::Left, events);
+                self.pass_over(at, PresenceState::Left, events);
             }
             Requester::Key(_) if ticket.offered => {
                 let soon = self.stamp.plus(Duration::from_millis(OFFER_MS));
@@ -443,7 +443,7 @@ impl Machine {
         if self.is_attended(at) {
             return true;
         }
-        self.pass_over(at, Presence::Silent, events);
+        self.pass_over(at, PresenceState::Silent, events);
         false
     }
 
@@ -457,8 +457,9 @@ impl Machine {
     /// an offer, or the time to check whether it still has a client.
     pub(in crate::machine) fn outlives_deadline(&self, ticket: &Ticket) -> bool {
         let callers = ticket.callers.as_ref();
-        let waits =
-            |callers: &Callers| callers.state != Presence::Left && callers.until > self.stamp;
+        let waits = |callers: &WaiterPresence| {
+            callers.state != PresenceState::Left && callers.until > self.stamp
+        };
         let session = ticket.session();
         callers.is_some_and(|callers| waits(callers))
             && session.is_none_or(|session| self.is_session_alive(session))
@@ -483,13 +484,13 @@ impl Machine {
     /// Handles a claim whose client did not answer an offer in time, or may be gone.
     pub(in crate::machine) fn lack_caller(&mut self, at: Ref<Ticket>, events: &mut Vec<Event>) {
         if self.has_callers(at) {
-            self.pass_over(at, Presence::Silent, events);
+            self.pass_over(at, PresenceState::Silent, events);
         } else {
             self.abandon(at, events);
         }
     }
 
-    fn pass_over(&mut self, at: Ref<Ticket>, state: Presence, events: &mut Vec<Event>) {
+    fn pass_over(&mut self, at: Ref<Ticket>, state: PresenceState, events: &mut Vec<Event>) {
         self.move_to(at, state);
         let ticket = self.tickets.at(at).id;
         events.push(Event::PassedOver { ticket });
@@ -497,15 +498,15 @@ impl Machine {
 
     /// Moves a claim to the position that it has in this state, and marks its locks for
     /// [`Self::wake`].
-    fn move_to(&mut self, at: Ref<Ticket>, state: Presence) {
+    fn move_to(&mut self, at: Ref<Ticket>, state: PresenceState) {
         let (now, was_offered) = (self.stamp, self.tickets.at(at).offered);
         self.rejoin_queue(at, |ticket| {
             ticket.offered = false;
             if let Some(callers) = &mut ticket.callers {
                 callers.state = state;
                 ticket.deadline = match state {
-                    Presence::Here | Presence::Silent => callers.until,
-                    Presence::Left => callers.until.min(now.plus(POSITION_KEPT)),
+                    PresenceState::Here | PresenceState::Silent => callers.until,
+                    PresenceState::Left => callers.until.min(now.plus(POSITION_KEPT)),
                 };
             }
         });

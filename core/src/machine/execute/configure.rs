@@ -3,8 +3,8 @@
 
 use crate::base::level::Level;
 use crate::base::time::ClusterTime;
-use crate::config::{Admission, ConfigVersion, Refused, Shared};
-use crate::machine::{Machine, Origin};
+use crate::config::{AdmissionRules, ConfigVersion, Refused, SharedConfig};
+use crate::machine::{LogPosition, Machine};
 use crate::protocol::answer::{Answer, Refusal};
 use crate::protocol::command::{Command, Configure};
 use alloc::vec::Vec;
@@ -14,7 +14,7 @@ impl Machine {
     /// once: a retry finds the change applied, and is told so.
     pub(in crate::machine) fn configure(
         &mut self,
-        origin: Origin,
+        origin: LogPosition,
         command: &Command,
         configure: &Configure,
     ) -> Answer {
@@ -32,7 +32,7 @@ impl Machine {
     }
 
     /// Replaces the shared configuration at the time `now`.
-    pub(in crate::machine) fn go_by(&mut self, next: Shared, now: ClusterTime) {
+    pub(in crate::machine) fn go_by(&mut self, next: SharedConfig, now: ClusterTime) {
         let old = core::mem::replace(&mut self.shared, next);
         if self.level >= Level::SENDER_TIME {
             return self.plan_recheck(&old);
@@ -50,10 +50,10 @@ impl Machine {
     /// before.
     pub(in crate::machine) fn plan_change(
         &self,
-        origin: Origin,
+        origin: LogPosition,
         command: &Command,
         configure: &Configure,
-    ) -> Result<(ConfigVersion, Option<Shared>), Refusal> {
+    ) -> Result<(ConfigVersion, Option<SharedConfig>), Refusal> {
         let principal = core::str::from_utf8(&command.principal);
         let by = principal.ok().filter(|name| !name.is_empty());
         let by = by.unwrap_or(&configure.by);
@@ -65,8 +65,8 @@ impl Machine {
             return Err(Refusal::Invalid { what });
         }
         let admission = match self.level >= Level::SENDER_TIME {
-            true => Admission::Strict,
-            false => Admission::Lenient,
+            true => AdmissionRules::Strict,
+            false => AdmissionRules::Lenient,
         };
         let at = (origin.slot, self.stamp);
         match self.shared.apply_by(admission, at, by, *expect, change) {

@@ -5,7 +5,7 @@ use crate::base::limits::{CLAIM_KEYS_MAX, CLAIM_LIMITS_MAX, ENTRY_COST_MAX};
 use crate::collections::fair_queue::Lane;
 use crate::machine::Machine;
 use crate::protocol::command::{Convert, Force, Operation};
-use crate::protocol::log_codec::{self, Header};
+use crate::protocol::log_codec::{self, CommandHeader};
 use bytes::Bytes;
 
 /// Each of these takes about as long as a plain command with its answer, which costs 1.
@@ -35,7 +35,7 @@ impl Machine {
     }
 
     /// [`Self::cost_beyond_plain`] for the most frequent commands, without decoding them.
-    fn cost_by_header(&self, header: &Header<'_>) -> Option<usize> {
+    fn cost_by_header(&self, header: &CommandHeader<'_>) -> Option<usize> {
         let keys = match header.fence_released() {
             Some(fence) => self.keys_of_grant(header.zone, fence),
             None if self.rules.len() == 0 => usize::try_from(header.keys_claimed()?).ok()?,

@@ -7,23 +7,23 @@ use crate::base::ids::{SessionId, ZoneId};
 use crate::base::limits::BLOCKERS_SHOWN_MAX;
 use crate::collections::table::Ref;
 use crate::machine::lock::convert::ConversionStep;
-use crate::machine::lock::grant::Wanted;
-use crate::machine::lock::plan::{ClaimToDecide, Judged, known};
+use crate::machine::lock::grant::WantedLock;
+use crate::machine::lock::plan::{ClaimPlan, ClaimToDecide, known};
 use crate::machine::lock::wait_queue::position_behind;
 use crate::machine::store::queue_key::QueueKey;
 use crate::machine::store::records::{Grant, Lock, Session};
-use crate::machine::work_queue::Search;
-use crate::machine::{Machine, Origin};
+use crate::machine::work_queue::ChannelSearch;
+use crate::machine::{LogPosition, Machine};
 use crate::protocol::answer::{Blocker, Refusal};
-use crate::protocol::command::{Acquire, Client, Command, Convert, Operation};
-use crate::protocol::lock_set::Parts;
+use crate::protocol::command::{Acquire, Command, Convert, Operation, RetryIdentity};
+use crate::protocol::lock_set::LockSet;
 use alloc::vec::Vec;
 
 /// What would become of a command if it were applied at once.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum DryRun {
     /// A claim would get these locks at once, or a conversion would change them to these modes.
-    Get(Parts),
+    Get(LockSet),
     /// The claim would wait.
     Wait {
         /// Its position in the queue.
@@ -59,10 +59,10 @@ impl Machine {
             Operation::Renew { .. } | Operation::KeepAlive { .. } | Operation::Configure(_)
         );
         match command.client {
-            Client::Session { id, .. } if is_numbered => {
+            RetryIdentity::Session { id, .. } if is_numbered => {
                 self.living_session(command.zone, id).map(Some)
             }
-            Client::Session { .. } | Client::None | Client::Key(_) => Ok(None),
+            RetryIdentity::Session { .. } | RetryIdentity::None | RetryIdentity::Key(_) => Ok(None),
         }
     }
 
@@ -79,10 +79,14 @@ impl Machine {
         if let Some(entered) = self.plan_reentry(session, &found, acquire) {
             return Ok(DryRun::Get(self.parts_held(entered?)));
         }
-        let ticket = Origin::after(self.applied).ticket();
+        let ticket = LogPosition::after(self.applied).ticket();
         let queue_key = QueueKey::of_claim(self.stamp, acquire.priority, ticket);
         if acquire.parts.indirect().is_some() {
-            return self.foresee_indirect((command, acquire), queue_key, Search::of_dry_run());
+            return self.foresee_indirect(
+                (command, acquire),
+                queue_key,
+                ChannelSearch::of_dry_run(),
+            );
         }
         let name = self.holder_to_keep(command, acquire, session);
         let claim = ClaimToDecide {
@@ -96,11 +100,11 @@ impl Machine {
         };
         let mut visits = self.limits.deadlock_visits;
         Ok(match self.plan(&claim, &mut visits)? {
-            Judged::Free => DryRun::Get(acquire.parts.clone()),
-            Judged::One(parts) => {
+            ClaimPlan::Free => DryRun::Get(acquire.parts.clone()),
+            ClaimPlan::One(parts) => {
                 return self.foresee_claim(command, &acquire.of_one(parts), session);
             }
-            Judged::Waits => {
+            ClaimPlan::Waits => {
                 let known = known(&found, &acquire.parts);
                 self.foresee_wait(queue_key, None, &known, acquire.any.is_some())
             }
@@ -113,7 +117,8 @@ impl Machine {
         convert: &Convert,
         session: Option<Ref<Session>>,
     ) -> Result<DryRun, Refusal> {
-        let queue_key = QueueKey::of_conversion(self.stamp, Origin::after(self.applied).ticket());
+        let queue_key =
+            QueueKey::of_conversion(self.stamp, LogPosition::after(self.applied).ticket());
         let mut visits = self.limits.deadlock_visits;
         let judged = self.plan_conversion((zone, convert), queue_key, session, &mut visits);
         let (grant, changes, course) = judged?;
@@ -127,7 +132,7 @@ impl Machine {
         &self,
         queue_key: QueueKey,
         converts: Option<Ref<Grant>>,
-        wanted: &[Wanted],
+        wanted: &[WantedLock],
         any: bool,
     ) -> DryRun {
         DryRun::Wait {
@@ -156,7 +161,7 @@ impl Machine {
     pub(in crate::machine) fn position_of(
         &self,
         queue_key: QueueKey,
-        wanted: &[Wanted],
+        wanted: &[WantedLock],
         any: bool,
     ) -> u64 {
         let before = wanted.iter().map(|wanted| {

@@ -18,36 +18,38 @@ use crate::collections::table::Ref;
 use crate::config::Access;
 use crate::machine::delivery::dedup::RequestSource;
 use crate::machine::limit::Limit;
-use crate::machine::lock::grant::Wanted;
-use crate::machine::store::Turn;
+use crate::machine::lock::grant::WantedLock;
+use crate::machine::store::RoundRobinTurn;
 use crate::machine::store::queue_key::QueueKey;
-use crate::machine::store::records::{Lock, Outcome, QueueEntry, Ticket, TicketAction, WaitQueue};
-use crate::machine::work_queue::{Search, Unfinished};
-use crate::machine::{Machine, Origin};
+use crate::machine::store::records::{
+    Lock, QueueEntry, RequestOutcome, Ticket, TicketAction, WaitQueue,
+};
+use crate::machine::work_queue::{ChannelSearch, SearchUnfinished};
+use crate::machine::{LogPosition, Machine};
 use crate::protocol::answer::{Answer, Event, Refusal, Table as Limited};
 use crate::protocol::command::{Acquire, Command, Mode};
 use crate::protocol::key::{Key, KeyKind, LIMIT_NAME, TOLERATES_NAME, Value, is_counter, text_in};
-use crate::protocol::lock_set::{Part, Parts};
+use crate::protocol::lock_set::{LockSet, Part};
 use alloc::borrow::Cow;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 /// The locks of an indirect claim, as things are.
 #[derive(Debug)]
-pub(in crate::machine) enum Resolved {
+pub(in crate::machine) enum ResolvedLocks {
     /// The claim can get all of its locks.
     Free {
         /// The locks, in the order of keys.
         parts: Vec<Part>,
         /// The channel after which the round robin continues, if a worker asked for that order.
-        turn: Option<Turn>,
+        turn: Option<RoundRobinTurn>,
     },
     /// The claim has to wait for this one.
     Blocked(Part),
 }
 
-impl Resolved {
-    pub(in crate::machine) fn free(mut parts: Vec<Part>, turn: Option<Turn>) -> Self {
+impl ResolvedLocks {
+    pub(in crate::machine) fn free(mut parts: Vec<Part>, turn: Option<RoundRobinTurn>) -> Self {
         parts.sort_unstable_by(|a, b| a.key.cmp(&b.key));
         Self::Free { parts, turn }
     }
@@ -55,12 +57,12 @@ impl Resolved {
 
 impl Acquire {
     /// The locks of an indirect claim. A worker's key gets the taints that it tolerates.
-    pub(in crate::machine) fn asked(&self) -> Cow<'_, Parts> {
+    pub(in crate::machine) fn asked(&self) -> Cow<'_, LockSet> {
         if !self.tolerates.is_empty() && self.parts.is_for_item() {
             let Part { key, mode } = self.parts.first();
             let taints = Value::Bytes(self.tolerates.as_bytes().into());
             if let Ok(key) = key.with(TOLERATES_NAME, taints) {
-                return Cow::Owned(Parts::one(key, *mode));
+                return Cow::Owned(LockSet::one(key, *mode));
             }
         }
         Cow::Borrowed(&self.parts)
@@ -84,7 +86,7 @@ impl Machine {
                 self.locks.permits_taken(at) + u64::from(n) <= u64::from(capacity)
                     && self.is_in_front(queue_key, at)
             }
-            Some(at) => self.is_first(queue_key, Wanted::new(at, part.mode)),
+            Some(at) => self.is_first(queue_key, WantedLock::new(at, part.mode)),
         }
     }
 
@@ -92,19 +94,21 @@ impl Machine {
     /// it. The refusal is `Outdated` if the search for a channel is unfinished.
     pub(in crate::machine) fn resolve(
         &self,
-        (zone, asked): (ZoneId, &Parts),
+        (zone, asked): (ZoneId, &LockSet),
         (queue_key, stands): (QueueKey, Option<&[u8]>),
-        search: &mut Search,
-    ) -> Result<Resolved, Refusal> {
+        search: &mut ChannelSearch,
+    ) -> Result<ResolvedLocks, Refusal> {
         let own = asked.last();
         let permits = (own.mode == Mode::Shared).then(|| own.key.permits());
         let Some(n) = permits.flatten() else {
             let is_next = self.is_free_for(zone, queue_key, own);
             let found = is_next.then(|| self.next_channel((zone, &own.key), queue_key, search));
-            let found = found.transpose().map_err(|Unfinished| Refusal::Outdated)?;
+            let found = found
+                .transpose()
+                .map_err(|SearchUnfinished| Refusal::Outdated)?;
             return Ok(found
                 .flatten()
-                .unwrap_or_else(|| Resolved::Blocked(own.clone())));
+                .unwrap_or_else(|| ResolvedLocks::Blocked(own.clone())));
         };
         let mut parts = self.counters(zone, own.key.as_bytes(), n)?;
         // A claim for more than the maximum would hold back all others for ever.
@@ -127,8 +131,8 @@ impl Machine {
             .find(|part| Some(part.key.as_bytes()) == stands);
         let blocked = present.filter(is_blocked);
         Ok(match blocked.or_else(|| parts.iter().find(is_blocked)) {
-            Some(part) => Resolved::Blocked(part.clone()),
-            None => Resolved::free(parts, None),
+            Some(part) => ResolvedLocks::Blocked(part.clone()),
+            None => ResolvedLocks::free(parts, None),
         })
     }
 
@@ -148,9 +152,9 @@ impl Machine {
     pub(in crate::machine) fn plan_indirect(
         &self,
         (command, acquire): (&Command, &Acquire),
-        (asked, queue_key): (&Parts, QueueKey),
-        search: &mut Search,
-    ) -> Result<Resolved, Refusal> {
+        (asked, queue_key): (&LockSet, QueueKey),
+        search: &mut ChannelSearch,
+    ) -> Result<ResolvedLocks, Refusal> {
         let zone = command.zone;
         if self.shared.access(zone) != Access::Open {
             return Err(Refusal::ZoneClosed);
@@ -158,11 +162,11 @@ impl Machine {
         self.check_taints(zone, &acquire.parts, &acquire.tolerates)?;
         let resolved = self.resolve((zone, asked), (queue_key, None), search)?;
         let exceeded = match &resolved {
-            Resolved::Free { parts, .. } => self.exceeded(zone, parts.len(), true),
-            Resolved::Blocked(part) if acquire.wait_ms == 0 => {
+            ResolvedLocks::Free { parts, .. } => self.exceeded(zone, parts.len(), true),
+            ResolvedLocks::Blocked(part) if acquire.wait_ms == 0 => {
                 return Err(self.why_blocked(zone, queue_key, part));
             }
-            Resolved::Blocked(part) => {
+            ResolvedLocks::Blocked(part) => {
                 let is_new = part.key.kind() == KeyKind::Workers
                     && self.locks.named(zone, part.key.as_bytes()).is_none();
                 let is_full = is_new && self.workers.count_in(zone) >= self.limits.selectors;
@@ -180,9 +184,9 @@ impl Machine {
     /// Serves a new indirect claim, or queues it.
     pub(in crate::machine) fn acquire_indirect(
         &mut self,
-        (origin, command, acquire): (Origin, &Command, &Acquire),
+        (origin, command, acquire): (LogPosition, &Command, &Acquire),
         from: RequestSource,
-    ) -> Result<(Answer, Option<Outcome>), Refusal> {
+    ) -> Result<(Answer, Option<RequestOutcome>), Refusal> {
         let (zone, asked) = (command.zone, acquire.asked());
         let queue_key = QueueKey::of_claim(self.stamp, acquire.priority, origin.ticket());
         let own = (zone, &asked.last().key);
@@ -194,20 +198,20 @@ impl Machine {
         let holder = self.holder_to_keep(command, acquire, from.session());
         let mut options = self.options_of(command, acquire, holder);
         Ok(match resolved {
-            Resolved::Free { parts, turn } => {
+            ResolvedLocks::Free { parts, turn } => {
                 turn.iter().for_each(|it| self.items.pass(zone, it));
                 let wanted = self.records_for(zone, &parts);
                 let grant = self.grant_at_once(&wanted, options, (command, from));
                 self.granted(grant, visible(parts))
             }
-            Resolved::Blocked(part) => {
+            ResolvedLocks::Blocked(part) => {
                 let wanted = self.records_for(zone, &[part]);
                 // The command's bytes would keep its whole entry in memory.
                 let copy = |part: &Part| Part {
                     key: Key::copied(part.key.as_bytes()),
                     mode: part.mode,
                 };
-                options.asked = Some(Box::new(Parts::sorted(asked.iter().map(copy))));
+                options.asked = Some(Box::new(LockSet::sorted(asked.iter().map(copy))));
                 let (ticket, action) = ((origin.ticket(), zone), TicketAction::Take(options));
                 self.enqueue(&wanted, ticket, acquire.wait_ms, action, from)
             }
@@ -219,15 +223,15 @@ impl Machine {
         &self,
         (command, acquire): (&Command, &Acquire),
         queue_key: QueueKey,
-        mut search: Search,
+        mut search: ChannelSearch,
     ) -> Result<DryRun, Refusal> {
         let asked = acquire.asked();
         let resolved = self.plan_indirect((command, acquire), (&asked, queue_key), &mut search);
         Ok(match resolved? {
-            Resolved::Free { parts, .. } => DryRun::Get(visible(parts)),
-            Resolved::Blocked(part) => {
+            ResolvedLocks::Free { parts, .. } => DryRun::Get(visible(parts)),
+            ResolvedLocks::Blocked(part) => {
                 let lock = self.locks.named(command.zone, part.key.as_bytes());
-                let wanted = lock.map(|lock| Wanted::new(lock, part.mode));
+                let wanted = lock.map(|lock| WantedLock::new(lock, part.mode));
                 DryRun::Wait {
                     position: self.position_of(queue_key, wanted.as_slice(), false),
                     by: self
@@ -250,7 +254,7 @@ impl Machine {
             KeyKind::Counter => self.limit_full(zone, queue_key, part),
             KeyKind::Plain | KeyKind::Channel | KeyKind::Limited => {
                 let lock = self.locks.named(zone, part.key.as_bytes());
-                let wanted = lock.map(|lock| Wanted::new(lock, part.mode));
+                let wanted = lock.map(|lock| WantedLock::new(lock, part.mode));
                 let by = self.blockers(queue_key, None, wanted.into_iter());
                 Refusal::Held { by }
             }
@@ -258,7 +262,11 @@ impl Machine {
     }
 
     /// The locks that an indirect claim gets or waits for. Each gets a record if it has none.
-    pub(in crate::machine) fn records_for(&mut self, zone: ZoneId, parts: &[Part]) -> Vec<Wanted> {
+    pub(in crate::machine) fn records_for(
+        &mut self,
+        zone: ZoneId,
+        parts: &[Part],
+    ) -> Vec<WantedLock> {
         let wanted = parts.iter().map(|part| {
             let found = self.locks.named(zone, part.key.as_bytes());
             if found.is_none() && part.mode == Mode::Exclusive {
@@ -271,7 +279,7 @@ impl Machine {
             {
                 self.locks.set_capacity(lock, capacity);
             }
-            Wanted::new(lock, part.mode)
+            WantedLock::new(lock, part.mode)
         });
         wanted.collect()
     }
@@ -279,9 +287,9 @@ impl Machine {
     /// The locks of a waiting indirect claim, as things are.
     pub(in crate::machine) fn resolve_ticket(
         &self,
-        (ticket, asked): (&Ticket, &Parts),
-        search: &mut Search,
-    ) -> Result<Resolved, Refusal> {
+        (ticket, asked): (&Ticket, &LockSet),
+        search: &mut ChannelSearch,
+    ) -> Result<ResolvedLocks, Refusal> {
         let stands = self.wanted_by(ticket).next();
         let stands = stands.map(|wanted| &*self.locks.at(wanted.lock).key);
         self.resolve((ticket.zone, asked), (ticket.queue_key(), stands), search)
@@ -291,8 +299,8 @@ impl Machine {
     fn resolve_first(
         &mut self,
         queue: Ref<WaitQueue>,
-        (at, asked): (Ref<Ticket>, &Parts),
-    ) -> Option<Result<Resolved, Refusal>> {
+        (at, asked): (Ref<Ticket>, &LockSet),
+    ) -> Option<Result<ResolvedLocks, Refusal>> {
         // An unfinished search uses none of the entry's keys, which are also for what is due.
         let may_resume = asked.is_for_item() && self.remembers_searches();
         let is_left = if may_resume {
@@ -327,7 +335,7 @@ impl Machine {
     pub(in crate::machine) fn serve_indirect(
         &mut self,
         queue: Ref<WaitQueue>,
-        (at, asked): (Ref<Ticket>, &Parts),
+        (at, asked): (Ref<Ticket>, &LockSet),
         events: &mut Vec<Event>,
     ) {
         let (zone, turn) = (self.tickets.at(at).zone, self.tickets.at(at).queue_key());
@@ -343,7 +351,7 @@ impl Machine {
     fn serve_or_move(
         &mut self,
         queue: Ref<WaitQueue>,
-        (at, asked): (Ref<Ticket>, &Parts),
+        (at, asked): (Ref<Ticket>, &LockSet),
         events: &mut Vec<Event>,
     ) {
         let (zone, queue_key) = (self.tickets.at(at).zone, self.tickets.at(at).queue_key());
@@ -351,8 +359,8 @@ impl Machine {
             return;
         };
         let (parts, turn) = match resolved {
-            Ok(Resolved::Free { parts, turn }) => (parts, turn),
-            Ok(Resolved::Blocked(part)) => return self.wait_only_for(at, &[part]),
+            Ok(ResolvedLocks::Free { parts, turn }) => (parts, turn),
+            Ok(ResolvedLocks::Blocked(part)) => return self.wait_only_for(at, &[part]),
             Err(refusal) => return self.end_ticket(at, refusal, events),
         };
         if self.shared.access(zone) == Access::Frozen {
@@ -364,7 +372,7 @@ impl Machine {
                 return self.woken.push_front(workers);
             }
             Ok(None) => {}
-            Err(Unfinished) => return self.postpone(zone, queue),
+            Err(SearchUnfinished) => return self.postpone(zone, queue),
         }
         // The claim counts as one lock already.
         let exceeded = (parts.len() > 1).then(|| self.exceeded(zone, parts.len() - 1, true));
@@ -409,7 +417,7 @@ impl Machine {
     /// Lets a claim without an offer wait at its counter of a limit, unless it is about to be refused. The
     /// caller must then call [`Self::wake`].
     pub(in crate::machine) fn wait_for_limit(&mut self, at: Ref<Ticket>, limit: &Limit) {
-        let own = self.tickets.at(at).asked().and_then(Parts::indirect);
+        let own = self.tickets.at(at).asked().and_then(LockSet::indirect);
         let counter = own.and_then(|own| {
             let n = own.key.permits().filter(|n| *n <= limit.capacity())?;
             let counters = self.counters(limit.zone, own.key.as_bytes(), n).ok()?;
@@ -429,7 +437,7 @@ impl Machine {
     /// [`Self::wake`].
     pub(in crate::machine) fn wait_for_own_pairs(&mut self, at: Ref<Ticket>) {
         let ticket = self.tickets.at(at);
-        if let Some(own) = ticket.asked().and_then(Parts::indirect).cloned() {
+        if let Some(own) = ticket.asked().and_then(LockSet::indirect).cloned() {
             let zone = ticket.zone;
             self.wait_only_for(at, core::slice::from_ref(&own));
             let lock = self.locks.named(zone, own.key.as_bytes());
@@ -439,8 +447,8 @@ impl Machine {
 }
 
 /// The locks of a grant that its client is told of.
-fn visible(parts: Vec<Part>) -> Parts {
-    Parts::sorted(
+fn visible(parts: Vec<Part>) -> LockSet {
+    LockSet::sorted(
         parts
             .into_iter()
             .filter(|it| !is_counter(it.key.as_bytes())),

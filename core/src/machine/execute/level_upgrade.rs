@@ -2,7 +2,7 @@
 //!
 //! While a cluster is upgraded, servers of two versions apply the same log and must reach the same
 //! state. So a change of what an entry does belongs to a new [`Level`], which begins in four steps.
-//! Each is a [`Notice`] in the log, and all must be made under one leader:
+//! Each is a [`LevelNotice`] in the log, and all must be made under one leader:
 //!
 //! 1. Each server reports the highest level that it knows.
 //! 2. When all members know a level, the leader asks them to store it.
@@ -17,12 +17,12 @@
 use crate::base::ids::{Boot, Fence, NodeId, Slot};
 use crate::base::level::Level;
 use crate::machine::Machine;
-use crate::protocol::log_codec::{self, Notice};
+use crate::protocol::log_codec::{self, LevelNotice};
 use alloc::collections::BTreeMap;
 
 /// The progress towards the next level under the present leader. It is not part of the agreed state.
 #[derive(Debug, Default)]
-pub(in crate::machine) struct Upgrade {
+pub(in crate::machine) struct UpgradeProgress {
     /// The level that each server knows, with the start in which it reported that.
     known: BTreeMap<NodeId, (Boot, u16)>,
     /// The level that the leader has asked the servers to store.
@@ -72,7 +72,7 @@ impl Machine {
     pub(crate) fn next_upgrade_step(
         &self,
         is_running: impl Fn(NodeId, Boot) -> bool,
-    ) -> Option<Notice> {
+    ) -> Option<LevelNotice> {
         let mut members = self.shared.members().iter();
         let known = members.clone().map(|member| {
             let (boot, level) = self.upgrade.known.get(&member.node)?;
@@ -83,25 +83,25 @@ impl Machine {
         if next <= self.level {
             None
         } else if !next.is_stored() || members.all(|it| self.has_stored_level(it.node, next)) {
-            Some(Notice::Rise { level })
+            Some(LevelNotice::Rise { level })
         } else {
-            (self.upgrade.requested < Some(next)).then_some(Notice::Store { level })
+            (self.upgrade.requested < Some(next)).then_some(LevelNotice::Store { level })
         }
     }
 
     /// Handles a command whose header cannot be read. It is a notice or garbage.
     pub(in crate::machine) fn on_notice(&mut self, command: &[u8]) {
         match log_codec::decode_notice(command) {
-            Some(Notice::Knows { node, boot, level }) => {
+            Some(LevelNotice::Knows { node, boot, level }) => {
                 self.upgrade.known.insert(node, (boot, level));
                 // That server may have missed the request, in a restart or behind a snapshot.
                 self.upgrade.requested = None;
             }
-            Some(Notice::Store { level }) => self.upgrade.requested = Level::new(level),
-            Some(Notice::Stored { node, level }) => {
+            Some(LevelNotice::Store { level }) => self.upgrade.requested = Level::new(level),
+            Some(LevelNotice::Stored { node, level }) => {
                 self.upgrade.stored.insert(node, level);
             }
-            Some(Notice::Rise { level }) => self.raise_level(level),
+            Some(LevelNotice::Rise { level }) => self.raise_level(level),
             None => {}
         }
     }

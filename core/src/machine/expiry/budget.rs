@@ -14,12 +14,12 @@ pub(in crate::machine) struct WorkBudget {
     /// that they keep no new claim out of the entry.
     channels: usize,
     /// What is left of the present turn's share, if zones take turns.
-    turn: Option<Share>,
+    turn: Option<BudgetShare>,
 }
 
 /// The part of a budget that one turn may use.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::machine) struct Share {
+pub(in crate::machine) struct BudgetShare {
     keys: usize,
     channels: usize,
 }
@@ -55,8 +55,8 @@ impl WorkBudget {
     }
 
     /// An equal part of what is left for each of `turns`, rounded up.
-    pub(in crate::machine) const fn share(self, turns: usize) -> Share {
-        Share {
+    pub(in crate::machine) const fn share(self, turns: usize) -> BudgetShare {
+        BudgetShare {
             keys: self.keys.div_ceil(turns),
             channels: self.channels.div_ceil(turns),
         }
@@ -64,7 +64,7 @@ impl WorkBudget {
 
     /// Limits the work to `share`, until [`Self::end_turn`]. The turn has its channels even if an
     /// earlier one passed more than its own.
-    pub(in crate::machine) const fn begin_turn(&mut self, share: Share) {
+    pub(in crate::machine) const fn begin_turn(&mut self, share: BudgetShare) {
         self.turn = Some(share);
     }
 
@@ -73,7 +73,7 @@ impl WorkBudget {
     }
 
     pub(in crate::machine) const fn is_used_up(self) -> bool {
-        self.keys == 0 || matches!(self.turn, Some(Share { keys: 0, .. }))
+        self.keys == 0 || matches!(self.turn, Some(BudgetShare { keys: 0, .. }))
     }
 
     pub(in crate::machine) const fn may_search(self) -> bool {

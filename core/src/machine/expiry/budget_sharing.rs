@@ -13,7 +13,7 @@ const GOLDEN_STEP: u64 = 0x9e37_79b9;
 
 /// What gets a share of the budget.
 #[derive(Clone, Copy, Debug)]
-enum Turn {
+enum BudgetTurn {
     Expiry(ZoneId),
     LeftOver(ZoneId),
 }
@@ -49,9 +49,9 @@ impl Machine {
     /// Gives equal shares to all that have work, and again with what they leave.
     fn take_turns(&mut self, slot: Slot, events: &mut Vec<Event>) {
         while !self.budget.is_used_up() {
-            let mut turns: Vec<Turn> = self.zones_due().map(Turn::Expiry).collect();
+            let mut turns: Vec<BudgetTurn> = self.zones_due().map(BudgetTurn::Expiry).collect();
             if self.budget.may_pass_channels() {
-                turns.extend(self.work.zones().map(Turn::LeftOver));
+                turns.extend(self.work.zones().map(BudgetTurn::LeftOver));
             }
             if turns.is_empty() {
                 return;
@@ -64,8 +64,8 @@ impl Machine {
             for turn in turns {
                 self.budget.begin_turn(share);
                 match turn {
-                    Turn::Expiry(zone) => self.expire(Some(zone), events),
-                    Turn::LeftOver(zone) => self.work_off_in(zone, events),
+                    BudgetTurn::Expiry(zone) => self.expire(Some(zone), events),
+                    BudgetTurn::LeftOver(zone) => self.work_off_in(zone, events),
                 }
                 self.budget.end_turn();
             }

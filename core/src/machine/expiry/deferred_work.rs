@@ -3,7 +3,7 @@
 use crate::base::ids::ZoneId;
 use crate::base::level::Level;
 use crate::machine::Machine;
-use crate::machine::store::records::Work;
+use crate::machine::store::records::DeferredTask;
 use crate::protocol::answer::Event;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
@@ -11,9 +11,9 @@ use alloc::vec::Vec;
 /// A list of work for each zone that has some. Below [`Level::SENDER_TIME`], and while a snapshot is
 /// read, the list of the default zone has the work of all.
 #[derive(Debug, Default)]
-pub(in crate::machine) struct LeftOver(BTreeMap<ZoneId, VecDeque<Work>>);
+pub(in crate::machine) struct DeferredWork(BTreeMap<ZoneId, VecDeque<DeferredTask>>);
 
-impl LeftOver {
+impl DeferredWork {
     pub(in crate::machine) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
@@ -22,7 +22,7 @@ impl LeftOver {
         self.0.values().map(VecDeque::len).sum()
     }
 
-    pub(in crate::machine) fn iter(&self) -> impl Iterator<Item = &Work> {
+    pub(in crate::machine) fn iter(&self) -> impl Iterator<Item = &DeferredTask> {
         self.0.values().flatten()
     }
 
@@ -34,11 +34,11 @@ impl LeftOver {
         self.0.contains_key(&zone)
     }
 
-    pub(in crate::machine) fn push(&mut self, zone: ZoneId, work: Work) {
+    pub(in crate::machine) fn push(&mut self, zone: ZoneId, work: DeferredTask) {
         self.0.entry(zone).or_default().push_back(work);
     }
 
-    pub(in crate::machine) fn pop(&mut self, zone: ZoneId) -> Option<Work> {
+    pub(in crate::machine) fn pop(&mut self, zone: ZoneId) -> Option<DeferredTask> {
         let list = self.0.get_mut(&zone)?;
         let work = list.pop_front();
         if list.is_empty() {
@@ -50,12 +50,12 @@ impl LeftOver {
 
 impl Machine {
     /// Leaves work to a later turn or entry.
-    pub(in crate::machine) fn leave_over(&mut self, work: Work) {
+    pub(in crate::machine) fn leave_over(&mut self, work: DeferredTask) {
         let zone = match work {
             _ if self.level < Level::SENDER_TIME => ZoneId::default(),
-            Work::Queue(at) => self.locks.at(self.queues.at(at).lock).zone,
-            Work::Session(at) => self.sessions.at(at).zone,
-            Work::Review((zone, _)) => zone,
+            DeferredTask::Queue(at) => self.locks.at(self.queues.at(at).lock).zone,
+            DeferredTask::Session(at) => self.sessions.at(at).zone,
+            DeferredTask::Review((zone, _)) => zone,
         };
         self.work.push(zone, work);
     }
@@ -81,9 +81,9 @@ impl Machine {
             && let Some(work) = self.work.pop(zone)
         {
             match work {
-                Work::Session(session) => self.strip(session, events),
-                Work::Queue(queue) => self.resume(queue, events),
-                Work::Review(limit) => self.continue_review(limit, events),
+                DeferredTask::Session(session) => self.strip(session, events),
+                DeferredTask::Queue(queue) => self.resume(queue, events),
+                DeferredTask::Review(limit) => self.continue_review(limit, events),
             }
             // A queue may have nothing to serve any more, and still takes time.
             if self.level >= Level::SENDER_TIME {

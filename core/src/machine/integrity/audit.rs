@@ -4,8 +4,8 @@
 
 use crate::base::ids::{Fence, Version};
 use crate::base::time::ClusterTime;
-use crate::machine::store::records::{Outcome, Work};
-use crate::machine::{Machine, Origin, u64_of};
+use crate::machine::store::records::{DeferredTask, RequestOutcome};
+use crate::machine::{LogPosition, Machine, u64_of};
 
 mod claims;
 mod derived;
@@ -17,9 +17,9 @@ mod users;
 #[error("broken: {0}")]
 pub struct Violation(pub &'static str);
 
-pub(in crate::machine) type Checked = Result<(), Violation>;
+pub(in crate::machine) type AuditResult = Result<(), Violation>;
 
-pub(in crate::machine) fn must(holds: bool, invariant: &'static str) -> Checked {
+pub(in crate::machine) fn must(holds: bool, invariant: &'static str) -> AuditResult {
     if holds {
         Ok(())
     } else {
@@ -56,10 +56,10 @@ impl Machine {
         self.audit_work()
     }
 
-    fn audit_metadata(&self) -> Checked {
+    fn audit_metadata(&self) -> AuditResult {
         for (_, card) in self.metadata.iter() {
             must(
-                card.version < Origin::after(self.applied).version(),
+                card.version < LogPosition::after(self.applied).version(),
                 "what is written was written by an applied slot",
             )?;
             must(
@@ -81,10 +81,10 @@ impl Machine {
         Ok(())
     }
 
-    fn audit_sessions(&self) -> Checked {
+    fn audit_sessions(&self) -> AuditResult {
         for (_, session) in self.sessions.iter() {
             must(
-                session.id < self.session_id(Origin::after(self.applied)),
+                session.id < self.session_id(LogPosition::after(self.applied)),
                 "a session was made by an applied slot",
             )?;
             for grant in self.grants_of(session) {
@@ -114,14 +114,14 @@ impl Machine {
         Ok(())
     }
 
-    fn audit_requests(&self) -> Checked {
+    fn audit_requests(&self) -> AuditResult {
         let mut bound = 0;
         for (_, request) in self.requests.iter() {
             let open_end = match &request.outcome {
-                Outcome::Open => return Err(Violation("a request is decided at once")),
-                Outcome::Granted { .. } => request.forget_at == ClusterTime::MAX,
-                Outcome::Waits(_) => true,
-                Outcome::Released { .. } | Outcome::Said(_) => false,
+                RequestOutcome::Open => return Err(Violation("a request is decided at once")),
+                RequestOutcome::Granted { .. } => request.forget_at == ClusterTime::MAX,
+                RequestOutcome::Waits(_) => true,
+                RequestOutcome::Released { .. } | RequestOutcome::Said(_) => false,
             };
             bound += usize::from(open_end);
             must(
@@ -132,12 +132,12 @@ impl Machine {
         let by_grant = self.grants.iter().filter_map(|(_, grant)| {
             let request = self.requests.at(grant.request?);
             let told =
-                matches!(request.outcome, Outcome::Granted { fence, .. } if fence == grant.fence);
+                matches!(request.outcome, RequestOutcome::Granted { fence, .. } if fence == grant.fence);
             Some(told && request.forget_at == ClusterTime::MAX && request.zone == grant.zone)
         });
         let by_ticket = self.tickets.iter().filter_map(|(at, ticket)| {
             let request = self.requests.at(ticket.request()?);
-            let told = matches!(request.outcome, Outcome::Waits(waits) if waits == at);
+            let told = matches!(request.outcome, RequestOutcome::Waits(waits) if waits == at);
             Some(told && request.zone == ticket.zone)
         });
         let mut named = 0;
@@ -154,10 +154,13 @@ impl Machine {
         )
     }
 
-    fn audit_work(&self) -> Checked {
+    fn audit_work(&self) -> AuditResult {
         let sessions = self.sessions.iter();
         let over = sessions.filter(|(_, it)| it.ending.is_some()).count();
-        let working = self.work.iter().filter(|it| matches!(it, Work::Session(_)));
+        let working = self
+            .work
+            .iter()
+            .filter(|it| matches!(it, DeferredTask::Session(_)));
         must(
             working.count() == over,
             "a session that is over is being worked on",

@@ -5,7 +5,7 @@ use crate::base::hash::hash64_after;
 use crate::base::ids::SessionId;
 use crate::config::ConfigVersion;
 use crate::entry::Entry;
-use crate::machine::{Form, Machine, u64_of};
+use crate::machine::{Machine, StateScope, u64_of};
 use crate::protocol::answer::Event;
 use crate::protocol::command::{CommandId, Mode};
 use alloc::vec::Vec;
@@ -21,7 +21,7 @@ pub(in crate::machine) struct DigestInput<'a>(&'a mut Vec<u8>);
 impl Machine {
     /// Adds the effect of an entry to the rolling digest.
     pub(in crate::machine) fn roll(&mut self, entry: &Entry, events: &[Event]) {
-        if self.form == Form::Witness {
+        if self.form == StateScope::Witness {
             return;
         }
         let mut scratch = core::mem::take(&mut self.scratch);

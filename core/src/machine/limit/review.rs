@@ -10,10 +10,10 @@ use crate::base::time::ClusterTime;
 use crate::collections::table::Ref;
 use crate::machine::Machine;
 use crate::machine::store::queue_key::QueueKey;
-use crate::machine::store::records::{QueueEntry, Work};
+use crate::machine::store::records::{DeferredTask, QueueEntry};
 use crate::protocol::answer::{Event, Refusal};
 use crate::protocol::key::{LIMIT_NAME, is_counter, text_in};
-use crate::protocol::lock_set::{Part, Parts};
+use crate::protocol::lock_set::{LockSet, Part};
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -27,7 +27,7 @@ const VISITS_A_STEP: usize = 4;
 
 /// A change whose waiting claims were not all visited yet.
 #[derive(Debug)]
-pub(in crate::machine) struct Review {
+pub(in crate::machine) struct LimitReview {
     /// The limit or override that has changed.
     pub(in crate::machine) name: Box<str>,
     /// The turn of the last claim that was visited.
@@ -36,22 +36,26 @@ pub(in crate::machine) struct Review {
 
 /// The unfinished reviews, by zone and [`hash_of_limit`]. Each is in the work list.
 #[derive(Debug, Default)]
-pub(in crate::machine) struct Reviews(BTreeMap<(ZoneId, u64), Review>);
+pub(in crate::machine) struct LimitReviews(BTreeMap<(ZoneId, u64), LimitReview>);
 
-impl Reviews {
+impl LimitReviews {
     pub(in crate::machine) fn len(&self) -> usize {
         self.0.len()
     }
 
-    pub(in crate::machine) fn get(&self, limit: (ZoneId, u64)) -> Option<&Review> {
+    pub(in crate::machine) fn get(&self, limit: (ZoneId, u64)) -> Option<&LimitReview> {
         self.0.get(&limit)
     }
 
     /// Adds a review, and returns the work for it. `None` if its limit had one.
-    pub(in crate::machine) fn insert(&mut self, zone: ZoneId, review: Review) -> Option<Work> {
+    pub(in crate::machine) fn insert(
+        &mut self,
+        zone: ZoneId,
+        review: LimitReview,
+    ) -> Option<DeferredTask> {
         let limit = (zone, hash_of_limit(&review.name));
         let is_new = self.0.insert(limit, review).is_none();
-        is_new.then_some(Work::Review(limit))
+        is_new.then_some(DeferredTask::Review(limit))
     }
 
     pub(in crate::machine) fn are_in(&self, zone: ZoneId) -> bool {
@@ -87,7 +91,7 @@ impl Machine {
     pub(super) fn begin_review(&mut self, zone: ZoneId, name: &str, events: &mut Vec<Event>) {
         let after = QueueKey::of_numbers(ClusterTime::ZERO, TicketId::new(0));
         let name = name.into();
-        let (steps, rest) = self.review_slice(zone, Review { name, after });
+        let (steps, rest) = self.review_slice(zone, LimitReview { name, after });
         // Claims yield to earlier workers, but no claim knows those at other counters.
         let workers = self.workers_with_ready_channels(zone);
         let steps = steps + STEPS_OF_A_KEY * workers.len();
@@ -113,7 +117,11 @@ impl Machine {
 
     /// Visits some claims. Returns the steps, and the work that is left. The caller must then call
     /// [`Self::wake`].
-    fn review_slice(&mut self, zone: ZoneId, mut review: Review) -> (usize, Option<Work>) {
+    fn review_slice(
+        &mut self,
+        zone: ZoneId,
+        mut review: LimitReview,
+    ) -> (usize, Option<DeferredTask>) {
         let limit = (zone, hash_of_limit(&review.name));
         let changed = self.rules.get(zone, &review.name);
         let by = changed.filter(|it| it.overrides().is_some()).cloned();
@@ -140,7 +148,7 @@ impl Machine {
         let entry = self.queues.entry(at);
         let (claim, lock) = (entry.ticket, self.queues.at(entry.queue).lock);
         let is_overridden = |by: &&Limit| {
-            let own = self.tickets.at(claim).asked().and_then(Parts::indirect);
+            let own = self.tickets.at(claim).asked().and_then(LockSet::indirect);
             by.overrides() == Some(text_in(&self.locks.at(lock).key, LIMIT_NAME))
                 && own.is_some_and(|own| by.group.applies_to(own.key.as_bytes()))
         };

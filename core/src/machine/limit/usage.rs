@@ -21,7 +21,7 @@ const APPLYING_PASSES: usize = 16;
 
 /// Some limits, and the locks that are still to be counted for them.
 #[derive(Debug)]
-pub(crate) struct LimitUse {
+pub(crate) struct LimitUsageScan {
     zone: ZoneId,
     views: Vec<LimitView>,
     /// The position of each limit in `views`.
@@ -31,12 +31,12 @@ pub(crate) struct LimitUse {
     /// Ranges of keys, each without its end.
     ranges: Vec<(Bound<Vec<u8>>, Vec<u8>)>,
     /// The lock at which the last slice ended, if that was among its holders.
-    unfinished: Option<(Vec<u8>, Holders)>,
+    unfinished: Option<(Vec<u8>, HolderScan)>,
 }
 
 /// How far the holders of one lock were counted.
 #[derive(Debug, Default)]
-struct Holders {
+struct HolderScan {
     /// The grant after which to continue. If it ends, the search begins again.
     visited: Fence,
     /// The highest grant that was counted.
@@ -51,7 +51,7 @@ fn end_of(prefix: &[u8]) -> Vec<u8> {
     end
 }
 
-impl LimitUse {
+impl LimitUsageScan {
     /// Begins to count for limits whose views are unused.
     pub(crate) fn new(zone: ZoneId, mut views: Vec<LimitView>, named: Option<&str>) -> Self {
         let named = views.iter_mut().find(|view| Some(&*view.name) == named);
@@ -141,7 +141,7 @@ impl LimitUse {
     }
 }
 
-impl Holders {
+impl HolderScan {
     /// Continues to count the holders of the pairs of a claim that a limit would count today, and does
     /// not.
     fn resume(

@@ -9,16 +9,16 @@
 //! The client names the lock to begin with, because the log draws no random numbers. Permits cannot
 //! be claimed in this way, since a lock with another capacity would end the whole claim.
 
-use super::grant::Wanted;
+use super::grant::WantedLock;
 use crate::base::ids::ZoneId;
 use crate::collections::table::Ref;
 use crate::machine::Machine;
 use crate::machine::store::queue_key::QueueKey;
 use crate::machine::store::records::{Lock, QueueEntry, Ticket, TicketAction};
-use crate::machine::view::history::What;
+use crate::machine::view::history::LockEventKind;
 use crate::protocol::answer::Refusal;
 use crate::protocol::command::Acquire;
-use crate::protocol::lock_set::{Part, Parts};
+use crate::protocol::lock_set::{LockSet, Part};
 use alloc::borrow::Cow;
 use alloc::vec::Vec;
 use core::mem::take;
@@ -44,16 +44,16 @@ impl Machine {
             return Ok(Cow::Borrowed(acquire));
         };
         let allowance = self.allowance(zone, user);
-        let check = |parts: &Parts| {
+        let check = |parts: &LockSet| {
             self.check_taints(zone, parts, &acquire.tolerates)?;
             allowance.as_ref().map_or(Ok(()), |of| of.check(parts, 1))
         };
         let mut choice = acquire.clone();
         if let Err(refusal) = check(&acquire.parts) {
-            let one = |part: &Part| Parts::one(part.key.clone(), part.mode);
+            let one = |part: &Part| LockSet::one(part.key.clone(), part.mode);
             let is_open = |part: &&Part| check(&one(part)).is_ok();
             let open = acquire.parts.iter().filter(is_open).cloned();
-            choice.parts = Parts::new(open.collect()).map_err(|_| refusal)?;
+            choice.parts = LockSet::new(open.collect()).map_err(|_| refusal)?;
             // The index of the first lock to try counts all locks that the client named.
             let from = usize::from(from) % acquire.parts.count();
             let before = acquire.parts.iter().take(from).filter(is_open).count();
@@ -71,14 +71,14 @@ impl Machine {
         queue_key: QueueKey,
         acquire: &Acquire,
         found: &[Option<Ref<Lock>>],
-    ) -> Option<Parts> {
+    ) -> Option<LockSet> {
         let (count, from) = (found.len(), usize::from(acquire.any?));
         let parts: Vec<(&Part, &Option<Ref<Lock>>)> = acquire.parts.iter().zip(found).collect();
         let mut round = parts.iter().cycle().skip(from % count).take(count);
         let free = round.find(|(part, lock)| {
-            lock.is_none_or(|lock| self.is_first(queue_key, Wanted::new(lock, part.mode)))
+            lock.is_none_or(|lock| self.is_first(queue_key, WantedLock::new(lock, part.mode)))
         });
-        free.map(|(part, _)| Parts::one(part.key.clone(), part.mode))
+        free.map(|(part, _)| LockSet::one(part.key.clone(), part.mode))
     }
 
     /// Lets a claim for any leave all queues except that of the first lock that it can get.
@@ -86,7 +86,7 @@ impl Machine {
         let ticket = self.tickets.at(at);
         if ticket.wants_any() {
             let queue_key = ticket.queue_key();
-            let is_free = |wanted: &Wanted| self.is_first(queue_key, *wanted);
+            let is_free = |wanted: &WantedLock| self.is_first(queue_key, *wanted);
             let Some(free) = self.wanted_by(ticket).find(is_free) else {
                 panic!("a claim for any is served when one of its locks is free");
             };
@@ -97,7 +97,7 @@ impl Machine {
     /// Lets a claim for any wait for one of its locks only. The caller must then call
     /// [`Self::wake`].
     pub(in crate::machine) fn settle_for(&mut self, at: Ref<Ticket>, lock: Ref<Lock>) {
-        self.note_entries(at, What::Left, |other| other != lock);
+        self.note_entries(at, LockEventKind::Left, |other| other != lock);
         let ticket = self.tickets.at(at);
         let zone = ticket.zone;
         let others = ticket.callers.is_some().then(|| {
@@ -140,7 +140,7 @@ impl Machine {
             let is_open = found.is_none_or(|lock| self.check_sharing(lock, part.mode).is_ok());
             if is_open && self.exceeded(zone, 1, false).is_none() {
                 let lock = self.lock_for(zone, found, &part);
-                entries.push(self.stand(at, Wanted::new(lock, part.mode), None));
+                entries.push(self.stand(at, WantedLock::new(lock, part.mode), None));
             }
         }
         if entries.len() == kept {
@@ -160,6 +160,8 @@ impl Machine {
             ticket.entries = next;
             ticket.want_any(true);
         });
-        self.note_entries(at, What::Waits, |lock| queues_again.contains(&lock));
+        self.note_entries(at, LockEventKind::Waits, |lock| {
+            queues_again.contains(&lock)
+        });
     }
 }

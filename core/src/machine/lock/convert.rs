@@ -11,7 +11,7 @@
 //! The second conversion is refused.
 
 use super::deadlock::NewClaim;
-use super::grant::{GrantTerms, Wanted};
+use super::grant::{GrantTerms, WantedLock};
 use crate::base::ids::ZoneId;
 use crate::collections::table::Ref;
 use crate::config::Access;
@@ -19,10 +19,11 @@ use crate::machine::delivery::dedup::RequestSource;
 use crate::machine::store::holder_counts::{PackedMode, compatible, covers};
 use crate::machine::store::queue_key::QueueKey;
 use crate::machine::store::records::{
-    Grant, GrantOptions, Outcome, QueueEntry, Request, Session, Ticket, TicketAction, WaitQueue,
+    Grant, GrantOptions, KeyedRequest, QueueEntry, RequestOutcome, Session, Ticket, TicketAction,
+    WaitQueue,
 };
-use crate::machine::view::history::What;
-use crate::machine::{Machine, Origin};
+use crate::machine::view::history::LockEventKind;
+use crate::machine::{LogPosition, Machine};
 use crate::protocol::answer::{Answer, Blocker, Event, Refusal};
 use crate::protocol::command::Convert;
 use alloc::vec::Vec;
@@ -44,11 +45,11 @@ impl Machine {
     /// Converts a grant, or queues the conversion.
     pub(in crate::machine) fn convert(
         &mut self,
-        (origin, zone): (Origin, ZoneId),
+        (origin, zone): (LogPosition, ZoneId),
         convert: &Convert,
         from: RequestSource,
         events: &mut Vec<Event>,
-    ) -> Result<(Answer, Option<Outcome>), Refusal> {
+    ) -> Result<(Answer, Option<RequestOutcome>), Refusal> {
         self.look(zone, &convert.parts, events);
         self.forget_dead_conversion(zone, convert, events);
         let queue_key = QueueKey::of_conversion(self.stamp, origin.ticket());
@@ -80,9 +81,9 @@ impl Machine {
         queue_key: QueueKey,
         session: Option<Ref<Session>>,
         visits: &mut usize,
-    ) -> Result<(Ref<Grant>, Vec<Wanted>, ConversionStep), Refusal> {
+    ) -> Result<(Ref<Grant>, Vec<WantedLock>, ConversionStep), Refusal> {
         let (grant, changes) = self.changes(zone, convert)?;
-        if changes.iter().all(Wanted::is_covered) {
+        if changes.iter().all(WantedLock::is_covered) {
             return Ok((grant, changes, ConversionStep::Less));
         }
         if self.grants.at(grant).revoked_until().is_some() {
@@ -132,7 +133,7 @@ impl Machine {
         &self,
         zone: ZoneId,
         convert: &Convert,
-    ) -> Result<(Ref<Grant>, Vec<Wanted>), Refusal> {
+    ) -> Result<(Ref<Grant>, Vec<WantedLock>), Refusal> {
         let grant = self.living_grant(zone, &convert.parts.first().key, convert.fence)?;
         if self.is_being_converted(grant) {
             return Err(Refusal::Converting);
@@ -148,7 +149,7 @@ impl Machine {
             let old = self.grants.packed_mode_of(grant, lock);
             let old = old.ok_or(Refusal::NotHeld)?;
             self.check_sharing(lock, part.mode)?;
-            changes.push(Wanted {
+            changes.push(WantedLock {
                 lock,
                 packed_mode: PackedMode::of(part.mode),
                 old: Some(old),
@@ -164,7 +165,12 @@ impl Machine {
     }
 
     /// Reduces a grant in place, and serves the claims that fit then.
-    fn lessen(&mut self, at: Ref<Grant>, changes: &[Wanted], events: &mut Vec<Event>) -> Answer {
+    fn lessen(
+        &mut self,
+        at: Ref<Grant>,
+        changes: &[WantedLock],
+        events: &mut Vec<Event>,
+    ) -> Answer {
         let is_changed = |lock| changes.iter().any(|wanted| wanted.lock == lock);
         let mut next = self.grants.at(at).holds;
         while let Some(hold_at) = next {
@@ -177,7 +183,7 @@ impl Machine {
                 self.woken.push_back(lock);
             }
         }
-        self.note_some(at, What::Converted, None, is_changed);
+        self.note_some(at, LockEventKind::Converted, None, is_changed);
         self.budget.allow_one();
         self.wake(false, events);
         let fence = self.grants.at(at).fence;
@@ -189,20 +195,20 @@ impl Machine {
     pub(in crate::machine) fn replace(
         &mut self,
         old: Ref<Grant>,
-        changes: &[Wanted],
-        request: Option<Ref<Request>>,
+        changes: &[WantedLock],
+        request: Option<Ref<KeyedRequest>>,
         events: &mut Vec<Event>,
     ) -> Ref<Grant> {
         let grant = self.grants.at(old);
         let wanted = self.grants.holds_of(grant).map(|(_, hold)| {
             let change = changes.iter().find(|wanted| wanted.lock == hold.lock);
-            Wanted {
+            WantedLock {
                 lock: hold.lock,
                 packed_mode: change.map_or(hold.packed_mode, |wanted| wanted.packed_mode),
                 old: None,
             }
         });
-        let wanted: Vec<Wanted> = wanted.collect();
+        let wanted: Vec<WantedLock> = wanted.collect();
         let terms = GrantTerms {
             zone: grant.zone,
             options: GrantOptions {
@@ -219,14 +225,14 @@ impl Machine {
             told: Vec::new(), // it was told of the old grant
             is_reserved: true,
         };
-        self.note_grant(old, What::Replaced, None);
+        self.note_grant(old, LockEventKind::Replaced, None);
         self.end(old, events);
         self.grant(&wanted, terms)
     }
 
     /// The waiting conversion that needs what this new one holds. The new one would have to wait
     /// behind it and keep that.
-    fn waits_for_it(&self, wanted: Wanted) -> Option<Vec<Blocker>> {
+    fn waits_for_it(&self, wanted: WantedLock) -> Option<Vec<Blocker>> {
         let (lock, old) = (self.locks.at(wanted.lock), wanted.old?);
         let queue = self.queues.at(lock.queue?);
         let front = self.queues.entry(self.front_converting(queue)?);
@@ -291,7 +297,7 @@ impl Machine {
     }
 }
 
-impl Wanted {
+impl WantedLock {
     /// Whether the old mode or permits already include the new ones.
     fn is_covered(&self) -> bool {
         let Some(old) = self.old else {

@@ -22,7 +22,7 @@
 //! The new claim is refused, instead of a waiting one that is chosen as victim, because it has lost
 //! nothing. The search is part of `apply`, so every server refuses the same claim.
 
-use super::grant::Wanted;
+use super::grant::WantedLock;
 use crate::base::level::Level;
 use crate::base::limits::{CHOICES_PASSED_MAX, CYCLE_SHOWN_MAX};
 use crate::collections::table::Ref;
@@ -56,7 +56,7 @@ struct SearchStep {
 
 /// A breadth-first search, so the cycle that it finds is the shortest.
 #[derive(Debug)]
-struct Search<'a> {
+struct DeadlockSearch<'a> {
     new_claim: NewClaim<'a>,
     /// The new claim's session, if it has one thread. A path that leads there is a cycle.
     own: Option<Ref<Session>>,
@@ -67,7 +67,7 @@ struct Search<'a> {
     choices_left: usize,
 }
 
-impl Search<'_> {
+impl DeadlockSearch<'_> {
     /// Counts one more hold or queue entry.
     fn visit(&mut self) -> Result<(), Refusal> {
         let left = self.visits_left.checked_sub(1);
@@ -88,7 +88,7 @@ impl Search<'_> {
     }
 
     /// What the new claim wants of a lock, if it would go before this waiting claim.
-    fn passes(&self, edge: &Edge) -> Option<Wanted> {
+    fn passes(&self, edge: &WaitEdge) -> Option<WantedLock> {
         let new_claim = &self.new_claim;
         let lets_in =
             new_claim.reentrant && edge.passed.is_some() && edge.passed == new_claim.session;
@@ -123,16 +123,16 @@ pub(in crate::machine) struct NewClaim<'a> {
     /// The name to show in a refusal.
     pub(in crate::machine) name: &'a [u8],
     /// Its locks that are held or waited for, with the requested modes.
-    pub(in crate::machine) wanted: &'a [Wanted],
+    pub(in crate::machine) wanted: &'a [WantedLock],
     pub(in crate::machine) reentrant: bool,
     pub(in crate::machine) converts: Option<Ref<Grant>>,
 }
 
 /// One lock of a waiting claim.
 #[derive(Clone, Copy, Debug)]
-struct Edge {
+struct WaitEdge {
     queue_key: QueueKey,
-    wanted: Wanted,
+    wanted: WantedLock,
     /// The claim before it in the queue.
     before: Option<Ref<QueueEntry>>,
     /// The session whose re-entrant claims it may pass.
@@ -160,7 +160,7 @@ impl Machine {
         if !has_anything && !self.goes_before_others(&new_claim) {
             return Ok(()); // no claim waits for it
         }
-        let mut search = Search {
+        let mut search = DeadlockSearch {
             new_claim,
             own,
             steps: Vec::new(),
@@ -173,10 +173,10 @@ impl Machine {
         found
     }
 
-    fn search(&self, search: &mut Search<'_>) -> Result<(), Refusal> {
+    fn search(&self, search: &mut DeadlockSearch<'_>) -> Result<(), Refusal> {
         let new_claim = search.new_claim;
         for wanted in new_claim.wanted.iter().copied() {
-            let edge = Edge {
+            let edge = WaitEdge {
                 queue_key: new_claim.queue_key,
                 wanted,
                 before: self.last_before(new_claim.queue_key, wanted),
@@ -208,7 +208,7 @@ impl Machine {
         &self,
         at: Ref<Session>,
         from: usize,
-        search: &mut Search<'_>,
+        search: &mut DeadlockSearch<'_>,
     ) -> Result<(), Refusal> {
         let session = self.sessions.at(at);
         let first = session.tickets.filter(|_| !session.threads);
@@ -228,14 +228,14 @@ impl Machine {
         &self,
         at: Ref<Ticket>,
         from: usize,
-        search: &mut Search<'_>,
+        search: &mut DeadlockSearch<'_>,
     ) -> Result<(), Refusal> {
         let ticket = self.tickets.at(at);
         if ticket.offered || ticket.has_choice() || !self.is_ticket_alive(ticket) {
             return Ok(());
         }
         for ((at, _), wanted) in self.queues.entries_of(ticket).zip(self.wanted_by(ticket)) {
-            let edge = Edge {
+            let edge = WaitEdge {
                 queue_key: ticket.queue_key(),
                 wanted,
                 before: self.queues.before(at),
@@ -250,8 +250,8 @@ impl Machine {
 
     /// Follows the waits of one lock of a claim: for its holders, and for the nearest claim before
     /// it.
-    fn follow(&self, edge: Edge, search: &mut Search<'_>) -> Result<(), Refusal> {
-        let Edge { wanted, from, .. } = edge;
+    fn follow(&self, edge: WaitEdge, search: &mut DeadlockSearch<'_>) -> Result<(), Refusal> {
+        let WaitEdge { wanted, from, .. } = edge;
         if wanted.packed_mode.permits().is_some() {
             return Ok(());
         }
@@ -275,14 +275,14 @@ impl Machine {
     }
 
     /// Whether a session waits for anything, or is the one that the search looks for.
-    fn leads_on(&self, at: Ref<Session>, search: &Search<'_>) -> bool {
+    fn leads_on(&self, at: Ref<Session>, search: &DeadlockSearch<'_>) -> bool {
         let session = self.sessions.at(at);
         search.own == Some(at) || session.tickets.is_some() && !session.threads
     }
 
     /// Follows the wait for the nearest live claim before this one in the queue.
-    fn follow_queue(&self, edge: Edge, search: &mut Search<'_>) -> Result<(), Refusal> {
-        let Edge { wanted, from, .. } = edge;
+    fn follow_queue(&self, edge: WaitEdge, search: &mut DeadlockSearch<'_>) -> Result<(), Refusal> {
+        let WaitEdge { wanted, from, .. } = edge;
         let new_claim = search.passes(&edge);
         let mut nearest = edge.before;
         loop {
@@ -348,7 +348,7 @@ impl Machine {
     pub(in crate::machine) fn last_before(
         &self,
         queue_key: QueueKey,
-        wanted: Wanted,
+        wanted: WantedLock,
     ) -> Option<Ref<QueueEntry>> {
         let queue = self.queues.at(self.locks.at(wanted.lock).queue?);
         let is_before = |entry: &QueueEntry| self.tickets.at(entry.ticket).queue_key() < queue_key;

@@ -15,7 +15,7 @@ use crate::base::limits::{BLOCKERS_SHOWN_MAX, BLOCKERS_SOUGHT_MAX, KILLED_TOLD_M
 use crate::base::time::ClusterTime;
 use crate::collections::table::Ref;
 use crate::machine::Machine;
-use crate::machine::store::records::{Ending, Grant, Lock};
+use crate::machine::store::records::{Grant, Lock, SessionEnding};
 use crate::protocol::answer::{Answer, Blocker, Event, Loss, Refusal, Table as Limited};
 use crate::protocol::command::{Cause, Command, Force, Kill};
 use alloc::string::String;
@@ -105,7 +105,7 @@ impl Machine {
             cause,
         });
         self.budget.allow_one();
-        self.end_session(at, Ending::Killed, events);
+        self.end_session(at, SessionEnding::Killed, events);
         Ok(answer)
     }
 

@@ -10,14 +10,14 @@ use crate::machine::Machine;
 use crate::machine::store::holder_counts::PackedMode;
 use crate::machine::store::queue_key::QueueKey;
 use crate::machine::store::records::{
-    Expiry, Grant, GrantOptions, GrantState, Hold, Lease, Lock, Request, Session, Ticket,
-    TicketAction, Told,
+    Expiry, Grant, GrantDelivery, GrantOptions, GrantState, Hold, KeyedRequest, Lease, Lock,
+    Session, Ticket, TicketAction,
 };
-use crate::machine::view::history::What;
+use crate::machine::view::history::LockEventKind;
 use crate::protocol::answer::{self, Blocker, Event, Refusal};
-use crate::protocol::command::{CommandId, Life, Mode};
+use crate::protocol::command::{CommandId, Lifetime, Mode};
 use crate::protocol::key::{Key, is_counter};
-use crate::protocol::lock_set::Parts;
+use crate::protocol::lock_set::LockSet;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -31,7 +31,7 @@ pub(in crate::machine) struct GrantTerms {
     pub(in crate::machine) deadline: Option<ClusterTime>,
     /// The session of the request, if any.
     pub(in crate::machine) session: Option<Ref<Session>>,
-    pub(in crate::machine) request: Option<Ref<Request>>,
+    pub(in crate::machine) request: Option<Ref<KeyedRequest>>,
     /// The requests that are answered with a static grant, if its client can ask again.
     pub(in crate::machine) told: Vec<CommandId>,
     /// Whether the locks were already offered to the claim, or held by it. It then keeps its
@@ -41,14 +41,14 @@ pub(in crate::machine) struct GrantTerms {
 
 /// One lock of a claim, with the requested mode.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::machine) struct Wanted {
+pub(in crate::machine) struct WantedLock {
     pub(in crate::machine) lock: Ref<Lock>,
     pub(in crate::machine) packed_mode: PackedMode,
     /// The present mode, if a grant is being converted.
     pub(in crate::machine) old: Option<PackedMode>,
 }
 
-impl Wanted {
+impl WantedLock {
     /// A lock that a claim does not hold yet.
     pub(in crate::machine) fn new(lock: Ref<Lock>, mode: Mode) -> Self {
         Self {
@@ -120,7 +120,11 @@ impl Machine {
     }
 
     /// Makes a grant of locks that are free for it. `wanted` is in the order of their keys.
-    pub(in crate::machine) fn grant(&mut self, wanted: &[Wanted], terms: GrantTerms) -> Ref<Grant> {
+    pub(in crate::machine) fn grant(
+        &mut self,
+        wanted: &[WantedLock],
+        terms: GrantTerms,
+    ) -> Ref<Grant> {
         let zone_state = self.zones.entry(terms.zone).or_default();
         zone_state.fence = zone_state.fence.next();
         let fence = zone_state.fence;
@@ -132,7 +136,7 @@ impl Machine {
             state: if requests.is_empty() {
                 GrantState::Held(expiry)
             } else {
-                GrantState::Told(Box::new(Told { expiry, requests }))
+                GrantState::Told(Box::new(GrantDelivery { expiry, requests }))
             },
             holder: terms.options.holder,
             zone: terms.zone,
@@ -158,7 +162,7 @@ impl Machine {
             self.users.count(user, self.locks_counted_of(at));
         }
         self.begin_attempt(at);
-        self.note_grant(at, What::Granted, None);
+        self.note_grant(at, LockEventKind::Granted, None);
         if let Some(value) = terms.options.value {
             self.write_with_grant(at, value);
         }
@@ -167,24 +171,24 @@ impl Machine {
 
     fn expiry_of(&self, terms: &GrantTerms, at: Ref<Grant>) -> Expiry {
         match (terms.options.life, terms.session) {
-            (Life::Lease { ttl_ms }, _) => Expiry::Lease(Lease {
+            (Lifetime::Lease { ttl_ms }, _) => Expiry::Lease(Lease {
                 deadline: terms
                     .deadline
                     .unwrap_or_else(|| self.stamp.plus(Duration::from_millis(ttl_ms))),
                 ttl_ms: u32::try_from(ttl_ms).unwrap_or(u32::MAX),
                 renewal: (self.level >= Level::SENDER_TIME).then_some(0),
             }),
-            (Life::Static, _) => Expiry::Static {
+            (Lifetime::Static, _) => Expiry::Static {
                 until: terms.deadline.unwrap_or(ClusterTime::MAX),
             },
-            (Life::Fixed { ms }, _) => Expiry::Static {
+            (Lifetime::Fixed { ms }, _) => Expiry::Static {
                 until: self.stamp.plus(Duration::from_millis(ms)),
             },
-            (Life::Session, Some(session)) => Expiry::Session {
+            (Lifetime::Session, Some(session)) => Expiry::Session {
                 session,
                 beside: RingLinks::alone(at),
             },
-            (Life::Session, None) => panic!("a session lock is asked for by its session"),
+            (Lifetime::Session, None) => panic!("a session lock is asked for by its session"),
         }
     }
 
@@ -246,7 +250,7 @@ impl Machine {
         &self,
         queue_key: QueueKey,
         converts: Option<Ref<Grant>>,
-        wanted: impl Iterator<Item = Wanted>,
+        wanted: impl Iterator<Item = WantedLock>,
     ) -> Vec<Blocker> {
         let mut shown: Vec<Blocker> = Vec::new();
         let held = wanted.filter(|wanted| !self.is_first(queue_key, *wanted));
@@ -311,7 +315,7 @@ impl Machine {
     }
 
     /// Whether a new or a waiting claim could get this lock at once.
-    pub(in crate::machine) fn is_first(&self, queue_key: QueueKey, wanted: Wanted) -> bool {
+    pub(in crate::machine) fn is_first(&self, queue_key: QueueKey, wanted: WantedLock) -> bool {
         let lock = self.locks.at(wanted.lock);
         self.is_in_front(queue_key, wanted.lock) && self.fits(lock, wanted.packed_mode, wanted.old)
     }
@@ -342,17 +346,17 @@ impl Machine {
     }
 
     /// The locks of a grant, with their modes, without the counters of limits.
-    pub(in crate::machine) fn parts_held(&self, at: Ref<Grant>) -> Parts {
+    pub(in crate::machine) fn parts_held(&self, at: Ref<Grant>) -> LockSet {
         let held = self.grants.holds_of(self.grants.at(at));
         let held = held.filter(|(_, hold)| !is_counter(&self.locks.at(hold.lock).key));
-        Parts::sorted(held.map(|(_, hold)| self.locks.part(hold.lock, hold.packed_mode)))
+        LockSet::sorted(held.map(|(_, hold)| self.locks.part(hold.lock, hold.packed_mode)))
     }
 
     /// A grant as its holder is told about it.
     pub(in crate::machine) fn describe(
         &self,
         at: Ref<Grant>,
-        parts: Parts,
+        parts: LockSet,
         replayed: bool,
     ) -> answer::Grant {
         let grant = self.grants.at(at);

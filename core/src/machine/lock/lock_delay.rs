@@ -16,8 +16,8 @@ use crate::base::level::Level;
 use crate::base::time::ClusterTime;
 use crate::collections::table::Ref;
 use crate::machine::Machine;
-use crate::machine::store::records::{Ending, Grant, GrantState, Session};
-use crate::machine::view::history::What;
+use crate::machine::store::records::{Grant, GrantState, Session, SessionEnding};
+use crate::machine::view::history::LockEventKind;
 use crate::machine::work_queue::FailureReport;
 use crate::protocol::answer::{Event, Loss};
 use crate::protocol::key::Key;
@@ -31,16 +31,16 @@ impl Machine {
     pub(in crate::machine) fn lose(&mut self, at: Ref<Grant>, events: &mut Vec<Event>) {
         let grant = self.grants.at(at);
         if grant.is_lost() {
-            self.note_grant(at, What::Freed, None);
+            self.note_grant(at, LockEventKind::Freed, None);
             return self.end(at, events);
         }
         match self.ending_of(grant) {
-            Some(Ending::Closed) => {
-                self.note_grant(at, What::Released, None);
+            Some(SessionEnding::Closed) => {
+                self.note_grant(at, LockEventKind::Released, None);
                 self.end(at, events);
             }
-            Some(Ending::Killed) => self.take_away(at, Loss::Killed, events),
-            Some(Ending::Expired) | None => self.take_away(at, Loss::Expired, events),
+            Some(SessionEnding::Killed) => self.take_away(at, Loss::Killed, events),
+            Some(SessionEnding::Expired) | None => self.take_away(at, Loss::Expired, events),
         }
     }
 
@@ -75,11 +75,11 @@ impl Machine {
     ) {
         self.note_failure(at, FailureReport::of_loss(&loss));
         match &loss {
-            Loss::Expired => self.note_grant(at, What::Expired, None),
-            Loss::Forced(cause) => self.note_grant(at, What::Forced, Some(cause)),
+            Loss::Expired => self.note_grant(at, LockEventKind::Expired, None),
+            Loss::Forced(cause) => self.note_grant(at, LockEventKind::Forced, Some(cause)),
             Loss::Killed => {
                 let cause = self.killed_by(self.grants.at(at));
-                self.note_grant(at, What::Killed, cause.as_ref());
+                self.note_grant(at, LockEventKind::Killed, cause.as_ref());
             }
         }
         self.tell_lost(at, loss, events);
@@ -114,7 +114,7 @@ impl Machine {
         self.locks_held(grant).map(Key::copied).collect()
     }
 
-    fn ending_of(&self, grant: &Grant) -> Option<Ending> {
+    fn ending_of(&self, grant: &Grant) -> Option<SessionEnding> {
         self.sessions.at(grant.session()?).ending
     }
 
@@ -132,7 +132,7 @@ impl Machine {
         }
         let is_due = grant.delay_ms > 0
             && !self.is_alive(grant)
-            && self.ending_of(grant) != Some(Ending::Closed);
+            && self.ending_of(grant) != Some(SessionEnding::Closed);
         is_due.then(|| delay_of(grant))
     }
 }

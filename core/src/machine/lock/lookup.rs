@@ -2,12 +2,12 @@
 
 use crate::base::ids::{Fence, SessionId, TicketId, ZoneId};
 use crate::machine::store::records::{Grant, Ticket};
-use crate::machine::{Machine, Origin};
+use crate::machine::{LogPosition, Machine};
 use crate::protocol::key::{Key, is_counter};
 
 /// An item that a request names instead of locks.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Found {
+pub(crate) enum LockOwnerRef {
     /// A grant.
     Grant(Fence),
     /// A waiting claim.
@@ -23,24 +23,24 @@ impl Machine {
     pub(crate) fn lock_besides(
         &self,
         zone: ZoneId,
-        found: Found,
+        found: LockOwnerRef,
         is_meant: impl Fn(&[u8]) -> bool,
     ) -> Option<Key> {
         let is_other = |lock: &&[u8]| !is_meant(lock);
         let other = match found {
-            Found::Grant(fence) => {
+            LockOwnerRef::Grant(fence) => {
                 let grant = self.grants.at(self.grant_under(zone, fence)?);
                 self.locks_held(grant).find(is_other)
             }
-            Found::Ticket(id) => {
+            LockOwnerRef::Ticket(id) => {
                 let ticket = self.tickets.get(zone, &id)?;
                 self.locks_wanted(ticket).find(is_other)
             }
-            Found::Session(id) | Found::HeldBy(id) => {
+            LockOwnerRef::Session(id) | LockOwnerRef::HeldBy(id) => {
                 let session = self.sessions.at(self.session_of(zone, id)?);
                 let grants = self.grants_of(session);
                 let held = grants.flat_map(|grant| self.locks_held(grant));
-                let with_claims = found == Found::Session(id);
+                let with_claims = found == LockOwnerRef::Session(id);
                 let tickets = self.tickets.of(session).take_while(|_| with_claims);
                 let wanted = tickets.flat_map(|ticket| self.locks_wanted(ticket));
                 held.chain(wanted).find(is_other)
@@ -50,23 +50,23 @@ impl Machine {
     }
 
     /// Whether a grant holds this lock; a claim that waits, or a session, has none to be named by.
-    pub(crate) fn is_of(&self, zone: ZoneId, found: Found, key: &Key) -> bool {
+    pub(crate) fn is_of(&self, zone: ZoneId, found: LockOwnerRef, key: &Key) -> bool {
         match found {
-            Found::Grant(fence) => self.grant_of(zone, key.as_bytes(), fence).is_some(),
-            Found::Ticket(_) | Found::Session(_) | Found::HeldBy(_) => false,
+            LockOwnerRef::Grant(fence) => self.grant_of(zone, key.as_bytes(), fence).is_some(),
+            LockOwnerRef::Ticket(_) | LockOwnerRef::Session(_) | LockOwnerRef::HeldBy(_) => false,
         }
     }
 
     /// Whether it may come yet, by an entry that is not applied here.
-    pub(crate) fn may_come(&self, zone: ZoneId, found: Found) -> bool {
+    pub(crate) fn may_come(&self, zone: ZoneId, found: LockOwnerRef) -> bool {
         match found {
-            Found::Grant(fence) => {
+            LockOwnerRef::Grant(fence) => {
                 let zone = self.zones.get(&zone);
                 fence > zone.map_or(self.fence_floor, |zone| zone.fence)
             }
-            Found::Ticket(id) => !self.is_past(id),
-            Found::Session(id) | Found::HeldBy(id) => {
-                id >= self.session_id(Origin::after(self.applied))
+            LockOwnerRef::Ticket(id) => !self.is_past(id),
+            LockOwnerRef::Session(id) | LockOwnerRef::HeldBy(id) => {
+                id >= self.session_id(LogPosition::after(self.applied))
             }
         }
     }

@@ -10,11 +10,11 @@
 use crate::base::ids::{Fence, Version, ZoneId};
 use crate::collections::table::Ref;
 use crate::machine::store::records::{Grant, LockMetadata};
-use crate::machine::view::history::What;
-use crate::machine::{Machine, Origin};
+use crate::machine::view::history::LockEventKind;
+use crate::machine::{LogPosition, Machine};
 use crate::protocol::answer::{Answer, Event, Refusal, Table as Limited};
 use crate::protocol::command::{Command, Write};
-use crate::protocol::lock_set::Parts;
+use crate::protocol::lock_set::LockSet;
 use crate::protocol::tags::Tags;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -25,7 +25,7 @@ const CARD_BYTES: usize = 128;
 
 /// The data on a lock.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct CardView {
+pub struct MetadataView {
     /// The version of the data. It is 0 if there is none.
     pub version: Version,
     /// The text that holders leave for each other.
@@ -90,8 +90,8 @@ impl LockMetadata {
         self
     }
 
-    pub(in crate::machine) fn view(&self) -> CardView {
-        CardView {
+    pub(in crate::machine) fn view(&self) -> MetadataView {
+        MetadataView {
             version: self.version,
             value: Bytes::copy_from_slice(&self.value),
             fence: self.fence,
@@ -107,7 +107,7 @@ impl Machine {
     pub(in crate::machine) fn check_room_for_value(
         &self,
         zone: ZoneId,
-        parts: &Parts,
+        parts: &LockSet,
     ) -> Result<(), Refusal> {
         let Some(value) = parts.value() else {
             return Ok(());
@@ -128,7 +128,7 @@ impl Machine {
         let old = self.metadata_or_blank(grant.zone, &self.locks.at(lock).key);
         // A command of the same entry may have written on the lock before.
         let next = Version::new(old.version.get().saturating_add(1));
-        let version = Origin::after(self.applied).version().max(next);
+        let version = LogPosition::after(self.applied).version().max(next);
         if let Ok(new) = self.within_quota(LockMetadata {
             version,
             fence,
@@ -136,7 +136,7 @@ impl Machine {
             ..old
         }) {
             self.metadata.put(new);
-            self.note_some(at, What::Written, None, |held| held == lock);
+            self.note_some(at, LockEventKind::Written, None, |held| held == lock);
         }
     }
 
@@ -144,7 +144,7 @@ impl Machine {
     pub(in crate::machine) fn check_taints(
         &self,
         zone: ZoneId,
-        parts: &Parts,
+        parts: &LockSet,
         by: &Tags,
     ) -> Result<(), Refusal> {
         if self.metadata.len() == 0 {
@@ -160,7 +160,7 @@ impl Machine {
     /// Writes data on a lock, if it has the version that the writer expects.
     pub(in crate::machine) fn write(
         &mut self,
-        origin: Origin,
+        origin: LogPosition,
         command: &Command,
         write: &Write,
         events: &mut Vec<Event>,
@@ -183,7 +183,7 @@ impl Machine {
     /// Computes the effect of a write without applying it.
     pub(in crate::machine) fn plan_write(
         &self,
-        origin: Origin,
+        origin: LogPosition,
         zone: ZoneId,
         write: &Write,
     ) -> Result<LockMetadata, Refusal> {

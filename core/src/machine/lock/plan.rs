@@ -1,7 +1,7 @@
 //! Decides whether a claim is served at once, waits, or is refused.
 
 use super::deadlock::NewClaim;
-use super::grant::Wanted;
+use super::grant::WantedLock;
 use crate::base::ids::ZoneId;
 use crate::collections::table::Ref;
 use crate::config::Access;
@@ -10,7 +10,7 @@ use crate::machine::store::queue_key::QueueKey;
 use crate::machine::store::records::{Lock, Session};
 use crate::protocol::answer::Refusal;
 use crate::protocol::command::Acquire;
-use crate::protocol::lock_set::{Parts, PerLock};
+use crate::protocol::lock_set::{LockSet, PerLock};
 
 /// A claim to decide on.
 #[derive(Clone, Copy, Debug)]
@@ -29,18 +29,18 @@ pub(in crate::machine) struct ClaimToDecide<'a> {
 
 /// The outcome for a claim that is not refused.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(in crate::machine) enum Judged {
+pub(in crate::machine) enum ClaimPlan {
     /// The claim gets all of its locks at once.
     Free,
     /// The claim is for any of several locks, and can get this one. It continues as a claim for
     /// that lock.
-    One(Parts),
+    One(LockSet),
     Waits,
 }
 
 impl Acquire {
     /// The same claim for only one of its locks.
-    pub(in crate::machine) fn of_one(&self, parts: Parts) -> Self {
+    pub(in crate::machine) fn of_one(&self, parts: LockSet) -> Self {
         Self {
             parts,
             any: None,
@@ -56,7 +56,7 @@ impl Machine {
         &self,
         claim: &ClaimToDecide<'_>,
         visits: &mut usize,
-    ) -> Result<Judged, Refusal> {
+    ) -> Result<ClaimPlan, Refusal> {
         let ClaimToDecide {
             zone,
             acquire,
@@ -72,7 +72,7 @@ impl Machine {
             lock.map_or(Ok(()), |lock| self.check_sharing(lock, part.mode))?;
         }
         if let Some(parts) = self.first_free(queue_key, acquire, found) {
-            return Ok(Judged::One(parts));
+            return Ok(ClaimPlan::One(parts));
         }
         let known = known(found, &acquire.parts);
         let is_any = acquire.any.is_some();
@@ -88,7 +88,7 @@ impl Machine {
             allowance.check(&acquire.parts, acquire.locks_counted())?;
         }
         if free {
-            return Ok(Judged::Free);
+            return Ok(ClaimPlan::Free);
         }
         if !is_any {
             let new_claim = NewClaim {
@@ -101,13 +101,16 @@ impl Machine {
             };
             self.refuse_deadlock(new_claim, visits)?;
         }
-        Ok(Judged::Waits)
+        Ok(ClaimPlan::Waits)
     }
 }
 
 /// The locks of a claim that are held or waited for, with the requested modes.
-pub(in crate::machine) fn known(found: &[Option<Ref<Lock>>], parts: &Parts) -> PerLock<Wanted> {
+pub(in crate::machine) fn known(
+    found: &[Option<Ref<Lock>>],
+    parts: &LockSet,
+) -> PerLock<WantedLock> {
     let parts = found.iter().zip(parts.iter());
-    let known = parts.filter_map(|(at, part)| Some(Wanted::new((*at)?, part.mode)));
+    let known = parts.filter_map(|(at, part)| Some(WantedLock::new((*at)?, part.mode)));
     known.collect()
 }

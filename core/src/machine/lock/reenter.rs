@@ -16,7 +16,7 @@ use crate::machine::store::holder_counts::{PackedMode, covers};
 use crate::machine::store::records::{Grant, Hold, Lock, Session, Ticket};
 use crate::protocol::answer::{Blocker, Event, Refusal, Table as Limited};
 use crate::protocol::command::Acquire;
-use crate::protocol::lock_set::Parts;
+use crate::protocol::lock_set::LockSet;
 use alloc::vec;
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -141,7 +141,7 @@ impl Machine {
     }
 
     /// Returns the grant that a session may enter once more. Changes nothing.
-    fn plan_entry(&self, again: Reentry, asked: &Parts) -> Result<Ref<Grant>, Refusal> {
+    fn plan_entry(&self, again: Reentry, asked: &LockSet) -> Result<Ref<Grant>, Refusal> {
         match again {
             Reentry::Covered(at)
                 if u32::from(self.grants.at(at).entered) >= self.limits.entries =>
@@ -160,7 +160,7 @@ impl Machine {
     }
 
     /// Describes a grant in a refusal, with the mode of the first requested key that it holds.
-    pub(in crate::machine) fn as_blocker(&self, at: Ref<Grant>, asked: &Parts) -> Blocker {
+    pub(in crate::machine) fn as_blocker(&self, at: Ref<Grant>, asked: &LockSet) -> Blocker {
         let grant = self.grants.at(at);
         let held = self.parts_held(at);
         let told = asked.iter().find_map(|part| held.of(&part.key));

@@ -14,9 +14,9 @@ use super::grant::millis;
 use crate::base::time::ClusterTime;
 use crate::collections::table::Ref;
 use crate::machine::Machine;
-use crate::machine::store::records::{Expiry, Grant, GrantState, Revoked, Session};
-use crate::machine::view::history::What;
-use crate::protocol::answer::{Answer, Event, Refusal, Taken};
+use crate::machine::store::records::{Expiry, Grant, GrantState, Revocation, Session};
+use crate::machine::view::history::LockEventKind;
+use crate::protocol::answer::{Answer, Event, Refusal, TakenGrant};
 use crate::protocol::command::{Command, Force};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -50,7 +50,7 @@ impl Machine {
     ) -> Answer {
         self.grants.change(at, |grant| grant.revoke(until));
         let cause = proved(command, &force.cause);
-        self.note_grant(at, What::Revoked, Some(&cause));
+        self.note_grant(at, LockEventKind::Revoked, Some(&cause));
         let grant = self.grants.at(at);
         events.push(Event::Revoked {
             zone: grant.zone,
@@ -109,13 +109,17 @@ impl Machine {
     }
 
     /// The grants that operators took from a session or revoked.
-    pub(in crate::machine) fn taken_of(&self, at: Ref<Session>, now: ClusterTime) -> Vec<Taken> {
+    pub(in crate::machine) fn taken_of(
+        &self,
+        at: Ref<Session>,
+        now: ClusterTime,
+    ) -> Vec<TakenGrant> {
         let session = self.sessions.at(at);
         let left = |fence| {
             let grant = self.grants.at(self.grant_under(session.zone, fence)?);
             Some(millis(grant.revoked_until()?.since(now)))
         };
-        let taken = session.taken.iter().map(|fence| Taken {
+        let taken = session.taken.iter().map(|fence| TakenGrant {
             fence: *fence,
             remaining_ms: left(*fence).unwrap_or(0),
         });
@@ -132,6 +136,6 @@ impl Grant {
             GrantState::Revoked(revoked) => revoked.expiry,
             GrantState::Lost { .. } => return,
         };
-        self.state = GrantState::Revoked(Box::new(Revoked { until, expiry }));
+        self.state = GrantState::Revoked(Box::new(Revocation { until, expiry }));
     }
 }

@@ -8,13 +8,13 @@
 //! Only a waiting ticket can be chosen. A session that does not wait would hold a lock that it does
 //! not know of.
 
-use super::grant::Wanted;
+use super::grant::WantedLock;
 use crate::base::ids::{Fence, TicketId, ZoneId};
 use crate::collections::table::Ref;
 use crate::config::Access;
 use crate::machine::Machine;
 use crate::machine::store::records::{Grant, Ticket};
-use crate::machine::view::history::What;
+use crate::machine::view::history::LockEventKind;
 use crate::protocol::answer::{Answer, Event, Refusal};
 use crate::protocol::key::Key;
 use alloc::vec::Vec;
@@ -30,7 +30,7 @@ impl Machine {
         self.settle(zone, key, events);
         let (grant, ticket) = self.transfer_target((zone, key, fence), to)?;
         self.settle_for_passed(ticket, grant);
-        self.note_grant(grant, What::Released, None);
+        self.note_grant(grant, LockEventKind::Released, None);
         self.end(grant, events);
         let needs_no_offer = self.needs_no_offer(ticket);
         self.offer(ticket);
@@ -69,11 +69,11 @@ impl Machine {
         let waits = self.is_ticket_alive(ticket) && !ticket.offered && ticket.converts().is_none();
         let waits = waits && ticket.asked().is_none(); // its limits would not be checked
         let waits = waits && !self.has_lost_right(ticket);
-        let passed = |wanted: Wanted| Wanted {
+        let passed = |wanted: WantedLock| WantedLock {
             old: self.grants.packed_mode_of(grant, wanted.lock),
             ..wanted
         };
-        let wanted: Vec<Wanted> = self.wanted_by(ticket).map(passed).collect();
+        let wanted: Vec<WantedLock> = self.wanted_by(ticket).map(passed).collect();
         if !waits || wanted.iter().all(|wanted| wanted.old.is_none()) {
             return Err(Refusal::NoSuchTicket);
         }
@@ -82,7 +82,7 @@ impl Machine {
             return Err(Refusal::Held { by });
         }
         let queue_key = ticket.queue_key();
-        let is_free = |wanted: &Wanted| match wanted.old {
+        let is_free = |wanted: &WantedLock| match wanted.old {
             // It takes the grant's place, before all waiting claims.
             Some(_) => self.fits(self.locks.at(wanted.lock), wanted.packed_mode, wanted.old),
             None => self.is_first(queue_key, *wanted),

@@ -6,7 +6,7 @@
 //! in all of them and fits. The oldest waiting claim is first everywhere. So there is always a
 //! claim that waits only for holders, and claims cannot block each other in a cycle.
 
-use super::grant::{GrantTerms, Wanted};
+use super::grant::{GrantTerms, WantedLock};
 use crate::base::ids::{TicketId, ZoneId};
 use crate::collections::ring::RingLinks;
 use crate::collections::table::Ref;
@@ -15,12 +15,13 @@ use crate::machine::Machine;
 use crate::machine::delivery::dedup::RequestSource;
 use crate::machine::store::queue_key::QueueKey;
 use crate::machine::store::records::{
-    Ending, Grant, Lock, Outcome, QueueEntry, Requester, Ticket, TicketAction, WaitQueue, Work,
+    DeferredTask, Grant, Lock, QueueEntry, RequestOutcome, Requester, SessionEnding, Ticket,
+    TicketAction, WaitQueue,
 };
-use crate::machine::view::history::What;
+use crate::machine::view::history::LockEventKind;
 use crate::protocol::answer::{Answer, Event, Refusal};
-use crate::protocol::command::Life;
-use crate::protocol::lock_set::Parts;
+use crate::protocol::command::Lifetime;
+use crate::protocol::lock_set::LockSet;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -51,8 +52,11 @@ impl Machine {
     }
 
     /// The locks that a claim waits for, in the order of keys.
-    pub(in crate::machine) fn wanted_by(&self, ticket: &Ticket) -> impl Iterator<Item = Wanted> {
-        self.queues.entries_of(ticket).map(|(_, entry)| Wanted {
+    pub(in crate::machine) fn wanted_by(
+        &self,
+        ticket: &Ticket,
+    ) -> impl Iterator<Item = WantedLock> {
+        self.queues.entries_of(ticket).map(|(_, entry)| WantedLock {
             lock: self.queues.at(entry.queue).lock,
             packed_mode: entry.packed_mode,
             old: entry.old,
@@ -60,12 +64,12 @@ impl Machine {
     }
 
     /// The keys and modes that a waiting claim named.
-    pub(in crate::machine) fn parts_wanted(&self, ticket: &Ticket) -> Parts {
+    pub(in crate::machine) fn parts_wanted(&self, ticket: &Ticket) -> LockSet {
         if let Some(asked) = ticket.asked() {
             return asked.clone();
         }
         let wanted = self.wanted_by(ticket);
-        Parts::sorted(wanted.map(|wanted| self.locks.part(wanted.lock, wanted.packed_mode)))
+        LockSet::sorted(wanted.map(|wanted| self.locks.part(wanted.lock, wanted.packed_mode)))
     }
 
     /// The position of a waiting claim.
@@ -95,12 +99,12 @@ impl Machine {
     /// order of keys.
     pub(in crate::machine) fn enqueue(
         &mut self,
-        wanted: &[Wanted],
+        wanted: &[WantedLock],
         (id, zone): (TicketId, ZoneId),
         wait_ms: u64,
         action: TicketAction,
         from: RequestSource,
-    ) -> (Answer, Option<Outcome>) {
+    ) -> (Answer, Option<RequestOutcome>) {
         let at = self.tickets.vacant();
         let requester = match from {
             RequestSource::Anonymous => Requester::Anonymous,
@@ -130,15 +134,18 @@ impl Machine {
         self.tickets.change(at, |ticket| ticket.entries = next);
         let ticket = self.tickets.at(at);
         self.users.count(ticket.user(), self.locks_counted(ticket));
-        self.note_ticket(at, What::Waits);
-        (self.queued(self.tickets.at(at)), Some(Outcome::Waits(at)))
+        self.note_ticket(at, LockEventKind::Waits);
+        (
+            self.queued(self.tickets.at(at)),
+            Some(RequestOutcome::Waits(at)),
+        )
     }
 
     /// Adds a claim to the queue of a lock. `next` is its entry for the next lock.
     pub(in crate::machine) fn stand(
         &mut self,
         ticket: Ref<Ticket>,
-        wanted: Wanted,
+        wanted: WantedLock,
         next: Option<Ref<QueueEntry>>,
     ) -> Ref<QueueEntry> {
         self.queues
@@ -245,7 +252,7 @@ impl Machine {
 
     pub(in crate::machine) fn defer(&mut self, queue_at: Ref<WaitQueue>) {
         if !self.queues.set_in_work(queue_at, true) {
-            self.leave_over(Work::Queue(queue_at));
+            self.leave_over(DeferredTask::Queue(queue_at));
         }
     }
 
@@ -305,14 +312,14 @@ impl Machine {
     ) -> Answer {
         let has_callers = self.has_callers(at);
         let ticket = self.tickets.at(at);
-        let wanted: Vec<Wanted> = self.wanted_by(ticket).collect();
+        let wanted: Vec<WantedLock> = self.wanted_by(ticket).collect();
         let ticket = self.leave(at);
         let (session, request, told) = (ticket.session(), ticket.request(), ticket.told());
         let grant = match ticket.action {
             TicketAction::Convert(old) => self.replace(old, &wanted, request, events),
             TicketAction::Take(mut options) => {
                 if !has_callers && session.is_some() {
-                    options.life = Life::Session;
+                    options.life = Lifetime::Session;
                 }
                 let terms = GrantTerms {
                     zone: ticket.zone,
@@ -337,7 +344,7 @@ impl Machine {
         events: &mut Vec<Event>,
     ) -> Answer {
         let fence = self.grants.at(grant).fence;
-        self.conclude(requester, Outcome::Granted { fence });
+        self.conclude(requester, RequestOutcome::Granted { fence });
         let answer = Answer::Granted(self.describe(grant, self.parts_held(grant), false));
         events.push(Event::Ended {
             ticket,
@@ -367,12 +374,12 @@ impl Machine {
         let ending = session.and_then(|session| self.sessions.at(session).ending);
         let gone = session.is_some_and(|session| !self.is_session_alive(session));
         match (gone, ending) {
-            (true, Some(Ending::Closed)) => Refusal::Cancelled,
-            (true, Some(Ending::Killed)) => Refusal::SessionKilled,
-            (true, Some(Ending::Expired) | None) => Refusal::SessionGone,
+            (true, Some(SessionEnding::Closed)) => Refusal::Cancelled,
+            (true, Some(SessionEnding::Killed)) => Refusal::SessionKilled,
+            (true, Some(SessionEnding::Expired) | None) => Refusal::SessionGone,
             (false, _) if !self.is_convertible(ticket) => Refusal::NotHeld,
             (false, _) if self.ends_early(ticket) => Refusal::Cancelled,
-            (false, _) if ticket.asked().is_some_and(Parts::is_for_item) => Refusal::NoItem,
+            (false, _) if ticket.asked().is_some_and(LockSet::is_for_item) => Refusal::NoItem,
             (false, _) => Refusal::WaitTimeout {
                 by: self.blockers(
                     ticket.queue_key(),
@@ -392,7 +399,10 @@ impl Machine {
     ) {
         let ticket = self.leave(at);
         let answer = Answer::Refused(refusal);
-        self.conclude(&ticket.requester, Outcome::Said(Box::new(answer.clone())));
+        self.conclude(
+            &ticket.requester,
+            RequestOutcome::Said(Box::new(answer.clone())),
+        );
         if let Some(request) = ticket.request() {
             self.forget_later(request);
         }
@@ -404,7 +414,7 @@ impl Machine {
 
     /// Removes a ticket from all tables, and marks its locks for [`Self::wake`].
     pub(in crate::machine) fn leave(&mut self, at: Ref<Ticket>) -> Ticket {
-        self.note_ticket(at, What::Left);
+        self.note_ticket(at, LockEventKind::Left);
         let ticket = self.tickets.at(at);
         self.users
             .discount(ticket.user(), self.locks_counted(ticket));

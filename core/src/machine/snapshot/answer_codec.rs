@@ -4,7 +4,7 @@
 //! pattern when an answer is written, and an expression when it is read.
 
 use super::limits_and_items::FULL_NAME_BYTES_MAX;
-use super::primitives::{ReadResult, Reader, Writer};
+use super::primitives::{ReadResult, StateReader, StateWriter};
 use super::records::{put_mode, take_key, take_mode, take_tags};
 use crate::base::ids::{Fence, ItemId, SessionId, TicketId, Version};
 use crate::base::limits::{
@@ -23,8 +23,8 @@ use bytes::Bytes;
 
 /// A part of an answer that snapshots keep.
 pub(in crate::machine) trait SnapshotField: Sized {
-    fn put(&self, to: &mut Writer<'_>);
-    fn take(from: &mut Reader<'_>) -> ReadResult<Self>;
+    fn put(&self, to: &mut StateWriter<'_>);
+    fn take(from: &mut StateReader<'_>) -> ReadResult<Self>;
     fn hash(&self, to: &mut DigestInput<'_>);
 }
 
@@ -37,7 +37,7 @@ macro_rules! kept {
         hash($digest:ident) { $($hash_others:tt)* }
     ) => {
         impl SnapshotField for $enum {
-            fn put(&self, $to: &mut Writer<'_>) {
+            fn put(&self, $to: &mut StateWriter<'_>) {
                 match self {
                     $($($enum::$variant $shape => {
                         $to.u8($number);
@@ -47,7 +47,7 @@ macro_rules! kept {
                 }
             }
 
-            fn take($from: &mut Reader<'_>) -> ReadResult<Self> {
+            fn take($from: &mut StateReader<'_>) -> ReadResult<Self> {
                 Ok(match $from.u8()? {
                     $($($number => {
                         $(let $field = SnapshotField::take($from)?;)*
@@ -237,12 +237,12 @@ kept! {
 macro_rules! numbers {
     ($($type:ty: $width:ident $value:ident => $number:expr, $read:expr;)*) => {
         $(impl SnapshotField for $type {
-            fn put(&self, to: &mut Writer<'_>) {
+            fn put(&self, to: &mut StateWriter<'_>) {
                 let $value = *self;
                 to.$width($number);
             }
 
-            fn take(from: &mut Reader<'_>) -> ReadResult<Self> {
+            fn take(from: &mut StateReader<'_>) -> ReadResult<Self> {
                 from.$width().map($read)
             }
 
@@ -264,11 +264,11 @@ numbers! {
 }
 
 impl SnapshotField for SessionId {
-    fn put(&self, to: &mut Writer<'_>) {
+    fn put(&self, to: &mut StateWriter<'_>) {
         to.u128(self.get());
     }
 
-    fn take(from: &mut Reader<'_>) -> ReadResult<Self> {
+    fn take(from: &mut StateReader<'_>) -> ReadResult<Self> {
         from.u128().map(Self::new)
     }
 
@@ -278,11 +278,11 @@ impl SnapshotField for SessionId {
 }
 
 impl SnapshotField for Option<u64> {
-    fn put(&self, to: &mut Writer<'_>) {
+    fn put(&self, to: &mut StateWriter<'_>) {
         to.option(*self);
     }
 
-    fn take(from: &mut Reader<'_>) -> ReadResult<Self> {
+    fn take(from: &mut StateReader<'_>) -> ReadResult<Self> {
         from.option()
     }
 
@@ -293,11 +293,11 @@ impl SnapshotField for Option<u64> {
 
 /// The name of a holder.
 impl SnapshotField for Bytes {
-    fn put(&self, to: &mut Writer<'_>) {
+    fn put(&self, to: &mut StateWriter<'_>) {
         to.short_string(self);
     }
 
-    fn take(from: &mut Reader<'_>) -> ReadResult<Self> {
+    fn take(from: &mut StateReader<'_>) -> ReadResult<Self> {
         from.short_string(HOLDER_BYTES_MAX)
             .map(Self::copy_from_slice)
     }
@@ -308,11 +308,11 @@ impl SnapshotField for Bytes {
 }
 
 impl SnapshotField for Tags {
-    fn put(&self, to: &mut Writer<'_>) {
+    fn put(&self, to: &mut StateWriter<'_>) {
         to.string(self.as_bytes());
     }
 
-    fn take(from: &mut Reader<'_>) -> ReadResult<Self> {
+    fn take(from: &mut StateReader<'_>) -> ReadResult<Self> {
         take_tags(from).map(Self::copied)
     }
 
@@ -322,11 +322,11 @@ impl SnapshotField for Tags {
 }
 
 impl SnapshotField for Table {
-    fn put(&self, to: &mut Writer<'_>) {
+    fn put(&self, to: &mut StateWriter<'_>) {
         to.u8(self.number());
     }
 
-    fn take(from: &mut Reader<'_>) -> ReadResult<Self> {
+    fn take(from: &mut StateReader<'_>) -> ReadResult<Self> {
         from.one_of(&Self::ALL, Self::number, "a table, 1 to 14")
     }
 
@@ -336,13 +336,13 @@ impl SnapshotField for Table {
 }
 
 impl SnapshotField for Box<UserFull> {
-    fn put(&self, to: &mut Writer<'_>) {
+    fn put(&self, to: &mut StateWriter<'_>) {
         self.max.put(to);
         to.short_string(self.user.as_bytes());
         to.short_string(self.zone.as_bytes());
     }
 
-    fn take(from: &mut Reader<'_>) -> ReadResult<Self> {
+    fn take(from: &mut StateReader<'_>) -> ReadResult<Self> {
         Ok(Self::new(UserFull {
             max: SnapshotField::take(from)?,
             user: take_text(from, PRINCIPAL_BYTES_MAX)?,
@@ -358,11 +358,11 @@ impl SnapshotField for Box<UserFull> {
 }
 
 impl SnapshotField for bool {
-    fn put(&self, to: &mut Writer<'_>) {
+    fn put(&self, to: &mut StateWriter<'_>) {
         to.bool(*self);
     }
 
-    fn take(from: &mut Reader<'_>) -> ReadResult<Self> {
+    fn take(from: &mut StateReader<'_>) -> ReadResult<Self> {
         from.bool()
     }
 
@@ -373,11 +373,11 @@ impl SnapshotField for bool {
 
 /// The name of a limit or an override.
 impl SnapshotField for String {
-    fn put(&self, to: &mut Writer<'_>) {
+    fn put(&self, to: &mut StateWriter<'_>) {
         to.short_string(self.as_bytes());
     }
 
-    fn take(from: &mut Reader<'_>) -> ReadResult<Self> {
+    fn take(from: &mut StateReader<'_>) -> ReadResult<Self> {
         take_text(from, FULL_NAME_BYTES_MAX)
     }
 
@@ -387,13 +387,13 @@ impl SnapshotField for String {
 }
 
 impl SnapshotField for Box<LimitFull> {
-    fn put(&self, to: &mut Writer<'_>) {
+    fn put(&self, to: &mut StateWriter<'_>) {
         to.string(self.counter.as_bytes());
         self.max.put(to);
         self.used.put(to);
     }
 
-    fn take(from: &mut Reader<'_>) -> ReadResult<Self> {
+    fn take(from: &mut StateReader<'_>) -> ReadResult<Self> {
         Ok(Self::new(LimitFull {
             counter: Key::copied(take_key(from)?),
             max: SnapshotField::take(from)?,
@@ -408,7 +408,7 @@ impl SnapshotField for Box<LimitFull> {
     }
 }
 
-pub(super) fn take_text(from: &mut Reader<'_>, len_max: usize) -> ReadResult<String> {
+pub(super) fn take_text(from: &mut StateReader<'_>, len_max: usize) -> ReadResult<String> {
     let bytes = from.short_string(len_max)?;
     match core::str::from_utf8(bytes) {
         Ok(text) => Ok(text.into()),
@@ -417,7 +417,7 @@ pub(super) fn take_text(from: &mut Reader<'_>, len_max: usize) -> ReadResult<Str
 }
 
 impl SnapshotField for Vec<Blocker> {
-    fn put(&self, to: &mut Writer<'_>) {
+    fn put(&self, to: &mut StateWriter<'_>) {
         let Ok(count) = u8::try_from(self.len()) else {
             panic!("a refusal names few blockers");
         };
@@ -430,7 +430,7 @@ impl SnapshotField for Vec<Blocker> {
         }
     }
 
-    fn take(from: &mut Reader<'_>) -> ReadResult<Self> {
+    fn take(from: &mut StateReader<'_>) -> ReadResult<Self> {
         let count = from.u8()?;
         if usize::from(count) > BLOCKERS_SHOWN_MAX.max(CYCLE_SHOWN_MAX) {
             return from.bad(1, "as many blockers as are shown", count.into());

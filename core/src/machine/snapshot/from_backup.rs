@@ -13,12 +13,12 @@
 use crate::base::hash::{hash64, hash64_after};
 use crate::base::ids::{ClusterId, Fence, SessionId, Slot};
 use crate::base::level::Level;
-use crate::config::Shared;
-use crate::entry::Start;
-use crate::machine::execute::level_upgrade::Upgrade;
+use crate::config::SharedConfig;
+use crate::entry::LeadershipStart;
+use crate::machine::execute::level_upgrade::UpgradeProgress;
 use crate::machine::expiry::budget::WorkBudget;
-use crate::machine::store::records::Ending;
-use crate::machine::{Form, Machine, Origin, SLOT_MAX};
+use crate::machine::store::records::SessionEnding;
+use crate::machine::{LogPosition, Machine, SLOT_MAX, StateScope};
 use crate::protocol::answer::Refusal;
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -43,7 +43,7 @@ pub struct RestoreTimes {
 
 /// Why the clock does not allow a restore.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
-pub enum WrongClock {
+pub enum RestoreClockError {
     /// The time of day is earlier than the backup.
     #[error(
         "this machine's clock is earlier than the backup, so fences could repeat: set the clock"
@@ -58,11 +58,14 @@ impl RestoreTimes {
     /// A number above all that a counter can have reached, which stood at `counted` in the backup.
     /// The first term covers every cluster that began by a correct clock. The second one covers the
     /// backup's own cluster, if that began by a clock that was ahead.
-    fn above(self, counted: u64, a_second: u128) -> Result<u64, WrongClock> {
-        let age = self.now.checked_sub(self.taken).ok_or(WrongClock::Behind)?;
+    fn above(self, counted: u64, a_second: u128) -> Result<u64, RestoreClockError> {
+        let age = self
+            .now
+            .checked_sub(self.taken)
+            .ok_or(RestoreClockError::Behind)?;
         let during = |time: Duration| time.as_micros() * a_second / 1_000_000;
         let bound = during(self.now).max(u128::from(counted) + during(age) + 1);
-        u64::try_from(bound).map_err(|_| WrongClock::Ahead)
+        u64::try_from(bound).map_err(|_| RestoreClockError::Ahead)
     }
 }
 
@@ -95,7 +98,7 @@ impl Machine {
     /// The ID of the session that the command at `origin` opens. Its upper half is the floor of the
     /// fences, which no earlier cluster had, so that neither the ID nor its secret repeats. The
     /// programs of levels 1 and 2 founded clusters at whole seconds, and those keep their short IDs.
-    pub(in crate::machine) fn session_id(&self, origin: Origin) -> SessionId {
+    pub(in crate::machine) fn session_id(&self, origin: LogPosition) -> SessionId {
         let floor = self.fence_floor.get();
         let has_fraction = floor.trailing_zeros() < FRACTION_BITS;
         let is_named = self.level >= Level::SENDER_TIME && has_fraction;
@@ -113,15 +116,18 @@ impl Machine {
     /// waiting claims.
     pub fn succeeded_by(
         mut self,
-        genesis: &Shared,
+        genesis: &SharedConfig,
         times: RestoreTimes,
-    ) -> Result<Self, WrongClock> {
-        assert!(self.form == Form::Full, "a backup has the whole state");
+    ) -> Result<Self, RestoreClockError> {
+        assert!(
+            self.form == StateScope::Full,
+            "a backup has the whole state"
+        );
         self.end_waits_and_sessions();
         let fence = times.above(self.granted_fence().get(), FENCES_A_SECOND)?;
         let slot = Slot::new(times.above(self.applied.get(), SLOTS_A_SECOND)?);
         if fence >= FENCES_BELOW || slot >= SLOT_MAX {
-            return Err(WrongClock::Ahead);
+            return Err(RestoreClockError::Ahead);
         }
         self.fence_floor = Fence::new(fence);
         for zone in self.zones.values_mut() {
@@ -130,9 +136,9 @@ impl Machine {
         self.applied = slot;
         self.shared = self.shared.inherited_by(genesis, slot, self.stamp);
         // Ballots and servers are numbered anew.
-        self.started = Start::default();
+        self.started = LeadershipStart::default();
         self.command_ids.clear();
-        self.upgrade = Upgrade::default();
+        self.upgrade = UpgradeProgress::default();
         self.forget_answered_requests();
         Ok(self)
     }
@@ -151,7 +157,7 @@ impl Machine {
         self.work_off(events);
         let sessions: Vec<_> = self.sessions.iter().map(|(at, _)| at).collect();
         for at in sessions {
-            self.end_session(at, Ending::Expired, events);
+            self.end_session(at, SessionEnding::Expired, events);
         }
         self.users.forget_idle();
     }

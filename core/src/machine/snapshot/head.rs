@@ -1,7 +1,7 @@
 //! The state outside the tables, as bytes. It is small, and is written as a whole when a snapshot
 //! starts.
 
-use super::primitives::{ReadResult, Reader, SnapshotReadError, Writer};
+use super::primitives::{ReadResult, SnapshotReadError, StateReader, StateWriter};
 use super::search_state::{put_review, take_review};
 use crate::base::ids::{
     Ballot, Boot, Epoch, Fence, NodeId, Round, SessionId, Slot, TicketId, ZoneId,
@@ -9,11 +9,11 @@ use crate::base::ids::{
 use crate::base::level::Level;
 use crate::base::limits::{CONFIG_BYTES_MAX, KILLED_TOLD_MAX};
 use crate::base::time::ClusterTime;
-use crate::config::Shared;
-use crate::entry::Start;
-use crate::machine::access::recheck::Recheck;
+use crate::config::SharedConfig;
+use crate::entry::LeadershipStart;
+use crate::machine::access::recheck::RecheckPass;
 use crate::machine::delivery::applied_commands::AppliedCommands;
-use crate::machine::store::records::{Grace, Work, Zone};
+use crate::machine::store::records::{DeferredTask, FailoverGrace, Zone};
 use crate::machine::{Machine, SLOT_MAX, u64_of};
 use alloc::collections::VecDeque;
 
@@ -48,7 +48,7 @@ pub(super) fn version_of(machine: &Machine) -> u16 {
     }
 }
 
-pub(super) fn put_all(to: &mut Writer<'_>, machine: &Machine) {
+pub(super) fn put_all(to: &mut StateWriter<'_>, machine: &Machine) {
     let is_first = machine.level == Level::FIRST;
     to.u16(version_of(machine));
     to.u64(machine.applied.get());
@@ -82,24 +82,24 @@ pub(super) fn put_all(to: &mut Writer<'_>, machine: &Machine) {
     }
 }
 
-fn put_start(to: &mut Writer<'_>, start: Start) {
+fn put_start(to: &mut StateWriter<'_>, start: LeadershipStart) {
     to.u64(start.ballot.epoch.get());
     to.u64(start.ballot.round.get());
     to.u64(start.ballot.node.get());
     to.u64(start.slot.get());
 }
 
-fn take_start(from: &mut Reader<'_>) -> ReadResult<Start> {
+fn take_start(from: &mut StateReader<'_>) -> ReadResult<LeadershipStart> {
     let ballot = Ballot {
         epoch: Epoch::new(from.counter()?),
         round: Round::new(from.counter()?),
         node: NodeId::new(from.u64()?),
     };
     let slot = Slot::new(from.u64()?);
-    Ok(Start { ballot, slot })
+    Ok(LeadershipStart { ballot, slot })
 }
 
-fn put_grace(to: &mut Writer<'_>, grace: &Grace) {
+fn put_grace(to: &mut StateWriter<'_>, grace: &FailoverGrace) {
     to.stamp(grace.from);
     to.stamp(grace.until);
     to.bool(grace.given.is_some());
@@ -107,7 +107,7 @@ fn put_grace(to: &mut Writer<'_>, grace: &Grace) {
 }
 
 /// Reads the numbers, which come first.
-pub(super) fn take_numbers(from: &mut Reader<'_>, machine: &mut Machine) -> ReadResult<()> {
+pub(super) fn take_numbers(from: &mut StateReader<'_>, machine: &mut Machine) -> ReadResult<()> {
     let found = from.u16()?;
     if !(VERSION_OF_FIRST_LEVEL..=VERSION).contains(&found) {
         return Err(SnapshotReadError::Version { found });
@@ -132,7 +132,7 @@ pub(super) fn take_numbers(from: &mut Reader<'_>, machine: &mut Machine) -> Read
     Ok(())
 }
 
-fn take_level(from: &mut Reader<'_>) -> ReadResult<Level> {
+fn take_level(from: &mut StateReader<'_>) -> ReadResult<Level> {
     if from.version < 11 {
         return Ok(Level::FIRST);
     }
@@ -145,7 +145,7 @@ fn take_level(from: &mut Reader<'_>) -> ReadResult<Level> {
 }
 
 /// A machine outside a cluster, as in tests, has no configuration.
-fn put_shared(to: &mut Writer<'_>, shared: &Shared) {
+fn put_shared(to: &mut StateWriter<'_>, shared: &SharedConfig) {
     if shared.members().is_empty() {
         to.long_string(&[]);
     } else {
@@ -153,23 +153,23 @@ fn put_shared(to: &mut Writer<'_>, shared: &Shared) {
     }
 }
 
-fn take_shared(from: &mut Reader<'_>) -> ReadResult<Shared> {
+fn take_shared(from: &mut StateReader<'_>) -> ReadResult<SharedConfig> {
     let bytes = from.long_string(CONFIG_BYTES_MAX)?;
     if bytes.is_empty() {
-        return Ok(Shared::default());
+        return Ok(SharedConfig::default());
     }
     let len = bytes.len();
-    Shared::parse(bytes).or_else(|_| from.bad(len, "a shared configuration", u64_of(len)))
+    SharedConfig::parse(bytes).or_else(|_| from.bad(len, "a shared configuration", u64_of(len)))
 }
 
-fn take_grace(from: &mut Reader<'_>) -> ReadResult<Grace> {
+fn take_grace(from: &mut StateReader<'_>) -> ReadResult<FailoverGrace> {
     let (from_stamp, until) = (from.stamp()?, from.stamp()?);
     let is_given = from.bool()?;
     let given = from.stamp()?;
     if !is_given && given != ClusterTime::ZERO {
         return from.bad(8, "zero, for no grace was given", given.as_nanos());
     }
-    Ok(Grace {
+    Ok(FailoverGrace {
         from: from_stamp,
         until,
         given: is_given.then_some(given),
@@ -177,7 +177,7 @@ fn take_grace(from: &mut Reader<'_>) -> ReadResult<Grace> {
 }
 
 /// Reads one zone. Zones are ordered by number.
-pub(super) fn take_zone(from: &mut Reader<'_>, machine: &mut Machine) -> ReadResult<()> {
+pub(super) fn take_zone(from: &mut StateReader<'_>, machine: &mut Machine) -> ReadResult<()> {
     let id = ZoneId::new(from.u32()?);
     if machine.zones.keys().next_back() >= Some(&id) {
         return from.bad(4, "a zone after the one before", id.get().into());
@@ -191,14 +191,14 @@ pub(super) fn take_zone(from: &mut Reader<'_>, machine: &mut Machine) -> ReadRes
 }
 
 /// Reads the last sessions that operators ended.
-fn take_killed(from: &mut Reader<'_>) -> ReadResult<VecDeque<SessionId>> {
+fn take_killed(from: &mut StateReader<'_>) -> ReadResult<VecDeque<SessionId>> {
     let count = from.count(u64_of(KILLED_TOLD_MAX), "as many as are remembered")?;
     let killed = (0..count).map(|_| from.u128().map(SessionId::new));
     killed.collect()
 }
 
 /// A zero word of the window takes only a bit in its group's mask.
-fn put_command_id(to: &mut Writer<'_>, window: &AppliedCommands, says_silence: bool) {
+fn put_command_id(to: &mut StateWriter<'_>, window: &AppliedCommands, says_silence: bool) {
     to.u64(window.boot.get());
     to.u64(window.highest);
     if says_silence {
@@ -213,7 +213,7 @@ fn put_command_id(to: &mut Writer<'_>, window: &AppliedCommands, says_silence: b
 }
 
 /// Reads one server's window. Windows are ordered by server number.
-pub(super) fn take_command_id(from: &mut Reader<'_>, machine: &mut Machine) -> ReadResult<()> {
+pub(super) fn take_command_id(from: &mut StateReader<'_>, machine: &mut Machine) -> ReadResult<()> {
     let node = NodeId::new(from.u64()?);
     if machine.command_ids.keys().next_back() >= Some(&node) {
         return from.bad(8, "a server after the one before", node.get());
@@ -239,24 +239,24 @@ pub(super) fn take_command_id(from: &mut Reader<'_>, machine: &mut Machine) -> R
     Ok(())
 }
 
-fn put_work(to: &mut Writer<'_>, machine: &Machine, work: Work) {
+fn put_work(to: &mut StateWriter<'_>, machine: &Machine, work: DeferredTask) {
     match work {
-        Work::Queue(queue) => {
+        DeferredTask::Queue(queue) => {
             to.u8(1);
             to.name(queue);
         }
-        Work::Session(session) => {
+        DeferredTask::Session(session) => {
             to.u8(2);
             to.name(session);
         }
-        Work::Review(limit) => {
+        DeferredTask::Review(limit) => {
             to.u8(3);
             put_review(to, machine, limit);
         }
     }
 }
 
-fn put_recheck(to: &mut Writer<'_>, recheck: &Recheck) {
+fn put_recheck(to: &mut StateWriter<'_>, recheck: &RecheckPass) {
     to.u8(RECHECK);
     to.bool(recheck.rights);
     to.bool(recheck.servers);
@@ -266,8 +266,8 @@ fn put_recheck(to: &mut Writer<'_>, recheck: &Recheck) {
     to.bool(recheck.again);
 }
 
-fn take_recheck(from: &mut Reader<'_>) -> ReadResult<Recheck> {
-    Ok(Recheck {
+fn take_recheck(from: &mut StateReader<'_>) -> ReadResult<RecheckPass> {
+    Ok(RecheckPass {
         rights: from.bool()?,
         servers: from.bool()?,
         before: TicketId::new(from.u64()?),
@@ -277,10 +277,10 @@ fn take_recheck(from: &mut Reader<'_>) -> ReadResult<Recheck> {
 }
 
 /// Reads one item of pending work. Items are in the order in which they will be done.
-pub(super) fn take_work(from: &mut Reader<'_>, machine: &mut Machine) -> ReadResult<()> {
+pub(super) fn take_work(from: &mut StateReader<'_>, machine: &mut Machine) -> ReadResult<()> {
     let work = match from.u8()? {
-        1 => Work::Queue(from.name()?),
-        2 => Work::Session(from.name()?),
+        1 => DeferredTask::Queue(from.name()?),
+        2 => DeferredTask::Session(from.name()?),
         RECHECK if from.version >= 13 && machine.recheck.is_none() && machine.work.is_empty() => {
             machine.recheck = Some(take_recheck(from)?);
             return Ok(());

@@ -2,10 +2,10 @@
 //! them writes none of it.
 
 use super::answer_codec::take_text;
-use super::primitives::{ReadResult, Reader, Writer};
+use super::primitives::{ReadResult, StateReader, StateWriter};
 use super::records::{SnapshotRecord, put_parts, take_key, take_parts, take_priority};
 use super::search_state::{put_extension, take_extension};
-use super::validate::{Expected, Restorable, has_zone, there};
+use super::validate::{Restorable, ValidationResult, has_zone, there};
 use crate::base::ids::{ItemId, ZoneId};
 use crate::base::limits::{
     HOLDER_BYTES_MAX, ITEM_BYTES_MAX, LIMIT_NAME_BYTES_MAX, REASON_BYTES_MAX, SELECTORS_MAX,
@@ -13,13 +13,13 @@ use crate::base::limits::{
 use crate::base::time::ClusterTime;
 use crate::collections::table::Ref;
 use crate::machine::limit::Limit;
-use crate::machine::store::Cursor;
+use crate::machine::store::RoundRobinCursor;
 use crate::machine::work_queue::{Item, ItemFailure, ItemState};
 use crate::machine::{Machine, u64_of};
 use crate::protocol::command::check_limit;
 use crate::protocol::key::{Key, check_name};
 use crate::protocol::limit_group::Group;
-use crate::protocol::lock_set::{Part, Parts};
+use crate::protocol::lock_set::{LockSet, Part};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -28,14 +28,14 @@ use bytes::Bytes;
 pub(super) const FULL_NAME_BYTES_MAX: usize = 2 * LIMIT_NAME_BYTES_MAX + 1;
 
 impl SnapshotRecord for Limit {
-    fn put(&self, to: &mut Writer<'_>) {
+    fn put(&self, to: &mut StateWriter<'_>) {
         to.u32(self.zone.get());
         to.short_string(self.name.as_bytes());
         to.string(self.group.as_key().as_bytes());
         to.option(self.max.map(u64::from));
     }
 
-    fn take(from: &mut Reader<'_>, _: Ref<Self>) -> ReadResult<Self> {
+    fn take(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
         let narrow = |max| u32::try_from(max).unwrap_or(u32::MAX);
         Ok(Self {
             zone: ZoneId::new(from.u32()?),
@@ -47,7 +47,7 @@ impl SnapshotRecord for Limit {
 }
 
 impl Restorable for Limit {
-    fn check(&self, machine: &Machine) -> Expected {
+    fn check(&self, machine: &Machine) -> ValidationResult {
         has_zone(machine, self.zone)?;
         let is_valid = check_limit(&self.name, &self.group, self.max).is_ok();
         there(is_valid, "a valid limit")
@@ -55,7 +55,7 @@ impl Restorable for Limit {
 }
 
 impl SnapshotRecord for Item {
-    fn put(&self, to: &mut Writer<'_>) {
+    fn put(&self, to: &mut StateWriter<'_>) {
         to.u64(self.id.get());
         to.u32(self.zone.get());
         to.stamp(self.since);
@@ -73,7 +73,7 @@ impl SnapshotRecord for Item {
         to.string(&self.data);
     }
 
-    fn take(from: &mut Reader<'_>, _: Ref<Self>) -> ReadResult<Self> {
+    fn take(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
         let expected = "the state of an item, 1 to 5";
         let (id, zone) = (ItemId::new(from.u64()?), ZoneId::new(from.u32()?));
         let (since, turn) = (from.stamp()?, from.u64()?);
@@ -102,7 +102,7 @@ impl SnapshotRecord for Item {
 /// Stands before the state of an item with a failed attempt.
 const FAILURE: u8 = 10;
 
-fn put_failure(to: &mut Writer<'_>, failure: Option<&ItemFailure>) {
+fn put_failure(to: &mut StateWriter<'_>, failure: Option<&ItemFailure>) {
     if let Some(failure) = failure {
         to.u8(FAILURE);
         to.short_string(&failure.worker);
@@ -114,7 +114,7 @@ fn put_failure(to: &mut Writer<'_>, failure: Option<&ItemFailure>) {
     }
 }
 
-fn take_failure(from: &mut Reader<'_>) -> ReadResult<Option<Box<ItemFailure>>> {
+fn take_failure(from: &mut StateReader<'_>) -> ReadResult<Option<Box<ItemFailure>>> {
     let start = from.at();
     if from.u8()? != FAILURE || from.version < 13 {
         from.back_to(start);
@@ -128,7 +128,7 @@ fn take_failure(from: &mut Reader<'_>) -> ReadResult<Option<Box<ItemFailure>>> {
 }
 
 impl Restorable for Item {
-    fn check(&self, machine: &Machine) -> Expected {
+    fn check(&self, machine: &Machine) -> ValidationResult {
         has_zone(machine, self.zone)?;
         there(self.channel.check_channel().is_ok(), "a valid channel")?;
         let has_end = self.until > ClusterTime::ZERO;
@@ -141,8 +141,8 @@ impl Restorable for Item {
     }
 }
 
-impl SnapshotRecord for Cursor {
-    fn put(&self, to: &mut Writer<'_>) {
+impl SnapshotRecord for RoundRobinCursor {
+    fn put(&self, to: &mut StateWriter<'_>) {
         to.u32(self.zone.get());
         to.short_string(self.queue.as_bytes());
         to.count(self.last.len());
@@ -152,7 +152,7 @@ impl SnapshotRecord for Cursor {
         }
     }
 
-    fn take(from: &mut Reader<'_>, _: Ref<Self>) -> ReadResult<Self> {
+    fn take(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
         let zone = ZoneId::new(from.u32()?);
         let queue = take_text(from, LIMIT_NAME_BYTES_MAX)?.into();
         let count = from.count(u64_of(SELECTORS_MAX), "at most 256 round robins")?;
@@ -162,8 +162,8 @@ impl SnapshotRecord for Cursor {
     }
 }
 
-impl Restorable for Cursor {
-    fn check(&self, machine: &Machine) -> Expected {
+impl Restorable for RoundRobinCursor {
+    fn check(&self, machine: &Machine) -> ValidationResult {
         has_zone(machine, self.zone)?;
         there(check_name(&self.queue).is_ok(), "the name of a queue")
     }
@@ -172,7 +172,7 @@ impl Restorable for Cursor {
 /// Stands before the kind of an indirect claim's ticket.
 const INDIRECT: u8 = 9;
 
-pub(super) fn put_asked(to: &mut Writer<'_>, asked: Option<&Parts>) {
+pub(super) fn put_asked(to: &mut StateWriter<'_>, asked: Option<&LockSet>) {
     if let Some(asked) = asked {
         to.u8(INDIRECT);
         let mut parts: Vec<&Part> = asked.iter().collect();
@@ -182,11 +182,14 @@ pub(super) fn put_asked(to: &mut Writer<'_>, asked: Option<&Parts>) {
 }
 
 /// The locks that an indirect claim asked for, if `kind` announces them, and the kind that follows.
-pub(super) fn take_asked(from: &mut Reader<'_>, kind: u8) -> ReadResult<(Option<Box<Parts>>, u8)> {
+pub(super) fn take_asked(
+    from: &mut StateReader<'_>,
+    kind: u8,
+) -> ReadResult<(Option<Box<LockSet>>, u8)> {
     if kind != INDIRECT || from.version < 11 {
         return Ok((None, kind));
     }
-    match Parts::new(take_parts(from)?) {
+    match LockSet::new(take_parts(from)?) {
         Ok(asked) => Ok((Some(Box::new(asked)), from.u8()?)),
         Err(_) => from.bad(0, "the keys of one claim", 0),
     }

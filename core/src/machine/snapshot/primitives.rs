@@ -28,13 +28,13 @@ pub(in crate::machine) type ReadResult<T> = Result<T, SnapshotReadError>;
 /// Defines a method of the writer and of the reader for each type of number, with the type's name.
 macro_rules! numbers {
     ($($type:ident)+) => {$(
-        impl Writer<'_> {
+        impl StateWriter<'_> {
             pub(super) fn $type(&mut self, number: $type) {
                 self.0.extend_from_slice(&number.to_le_bytes());
             }
         }
 
-        impl Reader<'_> {
+        impl StateReader<'_> {
             pub(super) fn $type(&mut self) -> ReadResult<$type> {
                 self.array().map($type::from_le_bytes)
             }
@@ -46,9 +46,9 @@ numbers!(u8 u16 u32 u64 u128);
 
 /// Appends to a buffer.
 #[derive(Debug)]
-pub(in crate::machine) struct Writer<'a>(pub(super) &'a mut Vec<u8>);
+pub(in crate::machine) struct StateWriter<'a>(pub(super) &'a mut Vec<u8>);
 
-impl Writer<'_> {
+impl StateWriter<'_> {
     pub(super) fn bool(&mut self, yes: bool) {
         self.u8(u8::from(yes));
     }
@@ -110,14 +110,14 @@ impl Writer<'_> {
 
 /// Reads from the front of a slice.
 #[derive(Debug)]
-pub(in crate::machine) struct Reader<'a> {
+pub(in crate::machine) struct StateReader<'a> {
     bytes: &'a [u8],
     at: usize,
     /// The version of the content; zero until it has been read.
     pub(super) version: u16,
 }
 
-impl<'a> Reader<'a> {
+impl<'a> StateReader<'a> {
     pub(super) const fn new(bytes: &'a [u8], version: u16) -> Self {
         Self {
             bytes,

@@ -2,7 +2,7 @@
 
 use crate::machine::Machine;
 use crate::machine::integrity::audit::Violation;
-use crate::machine::store::records::Work;
+use crate::machine::store::records::DeferredTask;
 use alloc::collections::BTreeSet;
 
 impl Machine {
@@ -29,14 +29,14 @@ impl Machine {
         let mut over = BTreeSet::new();
         for work in self.work.iter() {
             let is_due_once = match work {
-                Work::Queue(at) => {
+                DeferredTask::Queue(at) => {
                     self.queues.peek(*at).is_some() && !self.queues.set_in_work(*at, true)
                 }
-                Work::Session(at) => {
+                DeferredTask::Session(at) => {
                     let session = self.sessions.peek(*at);
                     session.is_some_and(|session| session.ending.is_some()) && over.insert(at.raw())
                 }
-                Work::Review(limit) => self.reviews.get(*limit).is_some(),
+                DeferredTask::Review(limit) => self.reviews.get(*limit).is_some(),
             };
             if !is_due_once {
                 return Err(Violation("what is left to do is there, and listed once"));

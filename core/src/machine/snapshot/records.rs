@@ -4,7 +4,7 @@
 //! The numbers of the kinds must never change. `tests/vectors/snapshot.txt` holds golden bytes.
 
 use super::limits_and_items::{put_asked, take_asked};
-use super::primitives::{ReadResult, Reader, Writer};
+use super::primitives::{ReadResult, StateReader, StateWriter};
 use super::users::{put_user, take_user};
 use crate::base::ids::{Fence, RequestId, RequestSeq, TicketId, Version, ZoneId};
 use crate::base::limits::{
@@ -14,15 +14,16 @@ use crate::base::limits::{
 use crate::base::time::ClusterTime;
 use crate::collections::ring::RingLinks;
 use crate::collections::table::Ref;
-use crate::machine::delivery::waiter_presence::{Callers, Presence, SERVERS_MAX};
+use crate::machine::delivery::waiter_presence::{PresenceState, SERVERS_MAX, WaiterPresence};
 use crate::machine::store::holder_counts::{HolderCounts, PackedMode};
 use crate::machine::store::queue_tree::TreeLinks;
 use crate::machine::store::records::{
-    Expiry, Grant, GrantOptions, GrantState, Hold, Lease, Lock, LockMetadata, Outcome, QueueEntry,
-    Request, Requester, Revoked, Ticket, TicketAction, Told, WaitQueue,
+    Expiry, Grant, GrantDelivery, GrantOptions, GrantState, Hold, KeyedRequest, Lease, Lock,
+    LockMetadata, QueueEntry, RequestOutcome, Requester, Revocation, Ticket, TicketAction,
+    WaitQueue,
 };
 use crate::machine::u64_of;
-use crate::protocol::command::{CommandId, Life, Mode};
+use crate::protocol::command::{CommandId, Lifetime, Mode};
 use crate::protocol::key::Key;
 use crate::protocol::lock_set::Part;
 use crate::protocol::tags::Tags;
@@ -31,23 +32,23 @@ use alloc::vec::Vec;
 
 /// A table's record, as bytes.
 pub(super) trait SnapshotRecord: Sized {
-    fn put(&self, to: &mut Writer<'_>);
+    fn put(&self, to: &mut StateWriter<'_>);
 
     /// Reads the record for the slot `at`. Its references are not checked.
-    fn take(from: &mut Reader<'_>, at: Ref<Self>) -> ReadResult<Self>;
+    fn take(from: &mut StateReader<'_>, at: Ref<Self>) -> ReadResult<Self>;
 }
 
 /// Only the capacity of permits, which cannot be computed. Zero means a lock that is shared by
 /// modes.
 impl SnapshotRecord for HolderCounts {
-    fn put(&self, to: &mut Writer<'_>) {
+    fn put(&self, to: &mut StateWriter<'_>) {
         to.u32(match self {
             Self::Modes(_) => 0,
             Self::Permits { capacity, .. } => *capacity,
         });
     }
 
-    fn take(from: &mut Reader<'_>, _: Ref<Self>) -> ReadResult<Self> {
+    fn take(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
         match from.u32()? {
             0 => Ok(Self::beside(false)),
             capacity if capacity <= PERMITS_MAX => Ok(Self::of_permits(capacity)),
@@ -57,13 +58,13 @@ impl SnapshotRecord for HolderCounts {
 }
 
 impl SnapshotRecord for Lock {
-    fn put(&self, to: &mut Writer<'_>) {
+    fn put(&self, to: &mut StateWriter<'_>) {
         to.u32(self.zone.get());
         to.name_or_none(self.counts);
         to.string(&self.key);
     }
 
-    fn take(from: &mut Reader<'_>, _: Ref<Self>) -> ReadResult<Self> {
+    fn take(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
         let zone = ZoneId::new(from.u32()?);
         let counts = from.name_or_none()?;
         Ok(Self {
@@ -77,17 +78,17 @@ impl SnapshotRecord for Lock {
 }
 
 impl SnapshotRecord for WaitQueue {
-    fn put(&self, to: &mut Writer<'_>) {
+    fn put(&self, to: &mut StateWriter<'_>) {
         to.name(self.lock);
     }
 
-    fn take(from: &mut Reader<'_>, _: Ref<Self>) -> ReadResult<Self> {
+    fn take(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
         from.name().map(Self::empty)
     }
 }
 
 impl SnapshotRecord for LockMetadata {
-    fn put(&self, to: &mut Writer<'_>) {
+    fn put(&self, to: &mut StateWriter<'_>) {
         to.u32(self.zone.get());
         to.u64(self.version.get());
         to.u64(self.fence.get());
@@ -96,7 +97,7 @@ impl SnapshotRecord for LockMetadata {
         texts.iter().for_each(|text| to.string(text));
     }
 
-    fn take(from: &mut Reader<'_>, _: Ref<Self>) -> ReadResult<Self> {
+    fn take(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
         Ok(Self {
             zone: ZoneId::new(from.u32()?),
             version: Version::new(from.u64()?),
@@ -111,7 +112,7 @@ impl SnapshotRecord for LockMetadata {
 }
 
 /// Reads typed pairs in canonical form; may be empty.
-pub(super) fn take_tags<'a>(from: &mut Reader<'a>) -> ReadResult<&'a [u8]> {
+pub(super) fn take_tags<'a>(from: &mut StateReader<'a>) -> ReadResult<&'a [u8]> {
     let tags = from.string(TAGS_BYTES_MAX)?;
     if Tags::check(tags).is_err() {
         let len = u64_of(tags.len());
@@ -120,7 +121,7 @@ pub(super) fn take_tags<'a>(from: &mut Reader<'a>) -> ReadResult<&'a [u8]> {
     Ok(tags)
 }
 
-pub(super) fn take_key<'a>(from: &mut Reader<'a>) -> ReadResult<&'a [u8]> {
+pub(super) fn take_key<'a>(from: &mut StateReader<'a>) -> ReadResult<&'a [u8]> {
     let key = from.string(KEY_BYTES_MAX)?;
     if Key::check(key).is_err() {
         let len = u64_of(key.len());
@@ -129,8 +130,8 @@ pub(super) fn take_key<'a>(from: &mut Reader<'a>) -> ReadResult<&'a [u8]> {
     Ok(key)
 }
 
-impl SnapshotRecord for Request {
-    fn put(&self, to: &mut Writer<'_>) {
+impl SnapshotRecord for KeyedRequest {
+    fn put(&self, to: &mut StateWriter<'_>) {
         to.u32(self.zone.get());
         to.u128(self.id.get());
         to.u64(self.hash);
@@ -138,19 +139,19 @@ impl SnapshotRecord for Request {
         self.outcome.put(to);
     }
 
-    fn take(from: &mut Reader<'_>, _: Ref<Self>) -> ReadResult<Self> {
+    fn take(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
         Ok(Self {
             zone: ZoneId::new(from.u32()?),
             id: RequestId::new(from.u128()?),
             hash: from.u64()?,
             forget_at: from.stamp()?,
-            outcome: Outcome::take(from)?,
+            outcome: RequestOutcome::take(from)?,
         })
     }
 }
 
 impl SnapshotRecord for Grant {
-    fn put(&self, to: &mut Writer<'_>) {
+    fn put(&self, to: &mut StateWriter<'_>) {
         to.u64(self.fence.get());
         to.stamp(self.since);
         to.u32(self.zone.get());
@@ -162,7 +163,7 @@ impl SnapshotRecord for Grant {
         put_state(to, &self.state);
     }
 
-    fn take(from: &mut Reader<'_>, at: Ref<Self>) -> ReadResult<Self> {
+    fn take(from: &mut StateReader<'_>, at: Ref<Self>) -> ReadResult<Self> {
         let (fence, since) = (Fence::new(from.u64()?), from.stamp()?);
         let (zone, request) = (ZoneId::new(from.u32()?), from.name_or_none()?);
         let (entered, delay_ms) = (take_entered(from)?, take_delay(from)?);
@@ -183,7 +184,7 @@ impl SnapshotRecord for Grant {
     }
 }
 
-fn put_state(to: &mut Writer<'_>, state: &GrantState) {
+fn put_state(to: &mut StateWriter<'_>, state: &GrantState) {
     match state {
         GrantState::Held(expiry) => put_expiry(to, expiry),
         GrantState::Told(told) => {
@@ -203,7 +204,7 @@ fn put_state(to: &mut Writer<'_>, state: &GrantState) {
     }
 }
 
-fn put_expiry(to: &mut Writer<'_>, expiry: &Expiry) {
+fn put_expiry(to: &mut StateWriter<'_>, expiry: &Expiry) {
     match expiry {
         Expiry::Lease(lease) => {
             to.u8(if lease.renewal.is_some() { 9 } else { 1 });
@@ -227,7 +228,7 @@ fn put_expiry(to: &mut Writer<'_>, expiry: &Expiry) {
     }
 }
 
-fn take_state(kind: u8, from: &mut Reader<'_>, at: Ref<Grant>) -> ReadResult<GrantState> {
+fn take_state(kind: u8, from: &mut StateReader<'_>, at: Ref<Grant>) -> ReadResult<GrantState> {
     Ok(match kind {
         4 => GrantState::Lost {
             until: from.stamp()?,
@@ -243,7 +244,7 @@ fn take_state(kind: u8, from: &mut Reader<'_>, at: Ref<Grant>) -> ReadResult<Gra
                     number.into(),
                 );
             }
-            GrantState::Revoked(Box::new(Revoked { until, expiry }))
+            GrantState::Revoked(Box::new(Revocation { until, expiry }))
         }
         8 if from.version >= 11 => {
             let requests = take_command_ids(from, ANSWERED_MAX)?;
@@ -252,13 +253,13 @@ fn take_state(kind: u8, from: &mut Reader<'_>, at: Ref<Grant>) -> ReadResult<Gra
             if !matches!(expiry, Expiry::Static { .. }) {
                 return from.bad(1, "the term of a static grant, 3 or 6", number.into());
             }
-            GrantState::Told(Box::new(Told { expiry, requests }))
+            GrantState::Told(Box::new(GrantDelivery { expiry, requests }))
         }
         number => GrantState::Held(take_expiry(number, from, at)?),
     })
 }
 
-fn take_expiry(number: u8, from: &mut Reader<'_>, at: Ref<Grant>) -> ReadResult<Expiry> {
+fn take_expiry(number: u8, from: &mut StateReader<'_>, at: Ref<Grant>) -> ReadResult<Expiry> {
     Ok(match number {
         1 | 9 if number == 1 || from.version >= 13 => Expiry::Lease(Lease {
             deadline: from.stamp()?,
@@ -280,13 +281,13 @@ fn take_expiry(number: u8, from: &mut Reader<'_>, at: Ref<Grant>) -> ReadResult<
     })
 }
 
-fn take_entered(from: &mut Reader<'_>) -> ReadResult<u16> {
+fn take_entered(from: &mut StateReader<'_>) -> ReadResult<u16> {
     let entered = from.u32()?;
     u16::try_from(entered)
         .or_else(|_| from.bad(4, "as often as a grant is entered", entered.into()))
 }
 
-fn take_delay(from: &mut Reader<'_>) -> ReadResult<u16> {
+fn take_delay(from: &mut StateReader<'_>) -> ReadResult<u16> {
     let delay_ms = from.u16()?;
     if u64::from(delay_ms) > LOCK_DELAY_MS_MAX {
         return from.bad(2, "a lock delay of at most 60 s", delay_ms.into());
@@ -294,7 +295,7 @@ fn take_delay(from: &mut Reader<'_>) -> ReadResult<u16> {
     Ok(delay_ms)
 }
 
-pub(super) fn take_priority(from: &mut Reader<'_>) -> ReadResult<u8> {
+pub(super) fn take_priority(from: &mut StateReader<'_>) -> ReadResult<u8> {
     match from.u8()? {
         priority if priority <= PRIORITY_MAX => Ok(priority),
         other => from.bad(1, "a priority, 0 to 9", other.into()),
@@ -302,13 +303,13 @@ pub(super) fn take_priority(from: &mut Reader<'_>) -> ReadResult<u8> {
 }
 
 impl SnapshotRecord for Hold {
-    fn put(&self, to: &mut Writer<'_>) {
+    fn put(&self, to: &mut StateWriter<'_>) {
         to.name(self.grant);
         to.name(self.lock);
         to.u32(self.packed_mode.raw());
     }
 
-    fn take(from: &mut Reader<'_>, at: Ref<Self>) -> ReadResult<Self> {
+    fn take(from: &mut StateReader<'_>, at: Ref<Self>) -> ReadResult<Self> {
         Ok(Self {
             grant: from.name()?,
             lock: from.name()?,
@@ -320,13 +321,13 @@ impl SnapshotRecord for Hold {
 }
 
 impl SnapshotRecord for QueueEntry {
-    fn put(&self, to: &mut Writer<'_>) {
+    fn put(&self, to: &mut StateWriter<'_>) {
         to.name(self.ticket);
         to.name(self.queue);
         to.u32(self.packed_mode.raw());
     }
 
-    fn take(from: &mut Reader<'_>, _: Ref<Self>) -> ReadResult<Self> {
+    fn take(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
         Ok(Self {
             ticket: from.name()?,
             queue: from.name()?,
@@ -339,7 +340,7 @@ impl SnapshotRecord for QueueEntry {
 }
 
 impl SnapshotRecord for Ticket {
-    fn put(&self, to: &mut Writer<'_>) {
+    fn put(&self, to: &mut StateWriter<'_>) {
         to.u64(self.id.get());
         to.u32(self.zone.get());
         let plain = GrantOptions::plain();
@@ -376,7 +377,7 @@ impl SnapshotRecord for Ticket {
         }
     }
 
-    fn take(from: &mut Reader<'_>, at: Ref<Self>) -> ReadResult<Self> {
+    fn take(from: &mut StateReader<'_>, at: Ref<Self>) -> ReadResult<Self> {
         let (id, zone) = (TicketId::new(from.u64()?), ZoneId::new(from.u32()?));
         let (life, holder) = (take_life(from)?, from.short_string(HOLDER_BYTES_MAX)?);
         let (since, deadline) = (from.stamp()?, from.stamp()?);
@@ -429,7 +430,7 @@ impl SnapshotRecord for Ticket {
 /// Stands before the kind of a ticket whose claim has a value.
 const WITH_VALUE: u8 = 11;
 
-fn put_value(to: &mut Writer<'_>, value: Option<&[u8]>) {
+fn put_value(to: &mut StateWriter<'_>, value: Option<&[u8]>) {
     if let Some(value) = value {
         to.u8(WITH_VALUE);
         to.string(value);
@@ -437,7 +438,7 @@ fn put_value(to: &mut Writer<'_>, value: Option<&[u8]>) {
 }
 
 /// The value of a claim, if `kind` announces one, and the kind that follows.
-fn take_value(from: &mut Reader<'_>, kind: u8) -> ReadResult<(Option<Box<[u8]>>, u8)> {
+fn take_value(from: &mut StateReader<'_>, kind: u8) -> ReadResult<(Option<Box<[u8]>>, u8)> {
     if kind != WITH_VALUE || from.version < 13 {
         return Ok((None, kind));
     }
@@ -447,7 +448,7 @@ fn take_value(from: &mut Reader<'_>, kind: u8) -> ReadResult<(Option<Box<[u8]>>,
     }
 }
 
-fn put_callers(to: &mut Writer<'_>, callers: &Callers) {
+fn put_callers(to: &mut StateWriter<'_>, callers: &WaiterPresence) {
     to.stamp(callers.until);
     to.u8(callers.state.number());
     to.bool(callers.returns);
@@ -456,7 +457,7 @@ fn put_callers(to: &mut Writer<'_>, callers: &Callers) {
 }
 
 pub(super) fn put_parts<'a>(
-    to: &mut Writer<'_>,
+    to: &mut StateWriter<'_>,
     count: usize,
     parts: impl Iterator<Item = &'a Part>,
 ) {
@@ -467,15 +468,15 @@ pub(super) fn put_parts<'a>(
     }
 }
 
-fn take_callers(from: &mut Reader<'_>) -> ReadResult<Callers> {
+fn take_callers(from: &mut StateReader<'_>) -> ReadResult<WaiterPresence> {
     let until = from.stamp()?;
     let expected = "the presence of a caller, 0 to 2";
-    let state = from.one_of(&Presence::ALL, Presence::number, expected)?;
+    let state = from.one_of(&PresenceState::ALL, PresenceState::number, expected)?;
     let (returns, servers) = (from.bool()?, take_command_ids(from, SERVERS_MAX)?);
     if !servers.is_sorted_by(|one, next| one.node < next.node) {
         return from.bad(0, "each server once", 0);
     }
-    Ok(Callers {
+    Ok(WaiterPresence {
         servers,
         until,
         state,
@@ -484,14 +485,14 @@ fn take_callers(from: &mut Reader<'_>) -> ReadResult<Callers> {
     })
 }
 
-fn put_command_ids(to: &mut Writer<'_>, command_ids: &[CommandId]) {
+fn put_command_ids(to: &mut StateWriter<'_>, command_ids: &[CommandId]) {
     to.count(command_ids.len());
     for command_id in command_ids {
         to.command_id(*command_id);
     }
 }
 
-fn take_command_ids(from: &mut Reader<'_>, most: usize) -> ReadResult<Vec<CommandId>> {
+fn take_command_ids(from: &mut StateReader<'_>, most: usize) -> ReadResult<Vec<CommandId>> {
     let count = from.u32()?;
     let mut command_ids: Vec<CommandId> = Vec::new();
     for _ in 0..count {
@@ -504,7 +505,7 @@ fn take_command_ids(from: &mut Reader<'_>, most: usize) -> ReadResult<Vec<Comman
     Ok(command_ids)
 }
 
-pub(super) fn take_parts(from: &mut Reader<'_>) -> ReadResult<Vec<Part>> {
+pub(super) fn take_parts(from: &mut StateReader<'_>) -> ReadResult<Vec<Part>> {
     let count = from.u32()?;
     let mut others: Vec<Part> = Vec::new();
     for _ in 0..count {
@@ -519,7 +520,7 @@ pub(super) fn take_parts(from: &mut Reader<'_>) -> ReadResult<Vec<Part>> {
     Ok(others)
 }
 
-pub(super) fn put_mode(to: &mut Writer<'_>, mode: Mode) {
+pub(super) fn put_mode(to: &mut StateWriter<'_>, mode: Mode) {
     to.u8(mode.numbers().0 + 1);
     if let Mode::Permits { n, capacity } = mode {
         to.u32(n);
@@ -527,7 +528,7 @@ pub(super) fn put_mode(to: &mut Writer<'_>, mode: Mode) {
     }
 }
 
-fn take_packed_mode(from: &mut Reader<'_>) -> ReadResult<PackedMode> {
+fn take_packed_mode(from: &mut StateReader<'_>) -> ReadResult<PackedMode> {
     let raw = from.u32()?;
     match PackedMode::from_raw(raw) {
         Some(packed_mode) => Ok(packed_mode),
@@ -535,7 +536,7 @@ fn take_packed_mode(from: &mut Reader<'_>) -> ReadResult<PackedMode> {
     }
 }
 
-pub(super) fn take_mode(from: &mut Reader<'_>) -> ReadResult<Mode> {
+pub(super) fn take_mode(from: &mut StateReader<'_>) -> ReadResult<Mode> {
     match from.u8()? {
         1 => Ok(Mode::Exclusive),
         2 => Ok(Mode::Shared),
@@ -551,29 +552,29 @@ pub(super) fn take_mode(from: &mut Reader<'_>) -> ReadResult<Mode> {
     }
 }
 
-fn put_life(to: &mut Writer<'_>, life: Life) {
+fn put_life(to: &mut StateWriter<'_>, life: Lifetime) {
     match life {
-        Life::Lease { ttl_ms } => {
+        Lifetime::Lease { ttl_ms } => {
             to.u8(1);
             to.u64(ttl_ms);
         }
-        Life::Static => to.u8(2),
-        Life::Session => to.u8(3),
-        Life::Fixed { ms } => {
+        Lifetime::Static => to.u8(2),
+        Lifetime::Session => to.u8(3),
+        Lifetime::Fixed { ms } => {
             to.u8(4);
             to.u64(ms);
         }
     }
 }
 
-fn take_life(from: &mut Reader<'_>) -> ReadResult<Life> {
+fn take_life(from: &mut StateReader<'_>) -> ReadResult<Lifetime> {
     match from.u8()? {
-        1 => Ok(Life::Lease {
+        1 => Ok(Lifetime::Lease {
             ttl_ms: from.u64()?,
         }),
-        2 => Ok(Life::Static),
-        3 => Ok(Life::Session),
-        4 => Ok(Life::Fixed { ms: from.u64()? }),
+        2 => Ok(Lifetime::Static),
+        3 => Ok(Lifetime::Session),
+        4 => Ok(Lifetime::Fixed { ms: from.u64()? }),
         other => from.bad(1, "a life, 1 to 4", other.into()),
     }
 }

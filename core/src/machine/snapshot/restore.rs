@@ -6,15 +6,15 @@
 //! A witness reads only what comes first, up to the numbers of applied commands. Of the rest it only
 //! checks the hash in the snapshot's id.
 
-use super::primitives::{ReadResult, Reader, SnapshotReadError};
+use super::primitives::{ReadResult, SnapshotReadError, StateReader};
 use super::sections::{Section, TableSection};
 use super::{hash_chunk, head};
-use crate::base::hash::Stream64;
+use crate::base::hash::StreamHasher;
 use crate::base::ids::{Seed, Slot, SnapshotId};
 use crate::collections::table::GROUP;
 use crate::machine::integrity::audit::Violation;
-use crate::machine::view::history::Histories;
-use crate::machine::{Form, Limits, Machine, u64_of};
+use crate::machine::view::history::ZoneHistories;
+use crate::machine::{Limits, Machine, StateScope, u64_of};
 use alloc::vec::Vec;
 
 /// Why a snapshot is rejected.
@@ -67,10 +67,10 @@ pub enum RestoreError {
 
 /// Reads a snapshot, chunk by chunk.
 #[derive(Debug)]
-pub struct Restore {
+pub struct SnapshotRestorer {
     id: SnapshotId,
     machine: Machine,
-    hash: Stream64,
+    hash: StreamHasher,
     /// The start of a record that continues in the next chunk.
     carry: Vec<u8>,
     /// The version of the content; zero until it has been read.
@@ -87,13 +87,13 @@ pub struct Restore {
     fault: Option<RestoreError>,
 }
 
-impl Restore {
+impl SnapshotRestorer {
     /// Starts to read the snapshot `id` into a machine with these limits and this seed.
     pub fn new(id: SnapshotId, limits: Limits, seed: Seed) -> Self {
         Self {
             id,
             machine: Machine::configured(limits, seed),
-            hash: Stream64::new(),
+            hash: StreamHasher::new(),
             carry: Vec::new(),
             version: 0,
             consumed: 0,
@@ -107,7 +107,7 @@ impl Restore {
 
     /// Sets which parts of the state the machine keeps.
     #[must_use]
-    pub fn in_form(mut self, form: Form) -> Self {
+    pub fn in_form(mut self, form: StateScope) -> Self {
         assert!(!self.has_begun(), "a machine keeps the same from the first");
         self.machine.form = form;
         self
@@ -130,7 +130,7 @@ impl Restore {
         }
         let mut carry = core::mem::take(&mut self.carry);
         carry.extend_from_slice(bytes);
-        let mut reader = Reader::new(&carry, self.version);
+        let mut reader = StateReader::new(&carry, self.version);
         let read = self.records(&mut reader);
         let whole = reader.at();
         self.version = reader.version;
@@ -165,11 +165,11 @@ impl Restore {
             return Err(RestoreError::Slot { found, expected });
         }
         let mut machine = self.machine;
-        if machine.form == Form::Witness {
+        if machine.form == StateScope::Witness {
             machine.digest = 0;
             machine.zones.clear();
         }
-        machine.histories = Histories::since(machine.applied);
+        machine.histories = ZoneHistories::since(machine.applied);
         machine.rebuild()?;
         machine.audit_told()?;
         Ok(machine)
@@ -181,11 +181,11 @@ impl Restore {
             Section::Numbers | Section::Zones | Section::AppliedCommands => false,
             Section::Work | Section::Table(..) | Section::End => true,
         };
-        is_read && self.machine.form == Form::Witness
+        is_read && self.machine.form == StateScope::Witness
     }
 
     /// Reads all records that are complete.
-    fn records(&mut self, from: &mut Reader<'_>) -> Result<(), RestoreError> {
+    fn records(&mut self, from: &mut StateReader<'_>) -> Result<(), RestoreError> {
         loop {
             let start = from.at();
             match self.item(from) {
@@ -225,7 +225,7 @@ impl Restore {
     }
 
     /// Reads one item: the count of a section, the mask of a group, or a record.
-    fn item(&mut self, from: &mut Reader<'_>) -> ReadResult<()> {
+    fn item(&mut self, from: &mut StateReader<'_>) -> ReadResult<()> {
         match self.section {
             Section::Numbers => {
                 head::take_numbers(from, &mut self.machine)?;
@@ -242,8 +242,8 @@ impl Restore {
 
     fn listed(
         &mut self,
-        from: &mut Reader<'_>,
-        take: fn(&mut Reader<'_>, &mut Machine) -> ReadResult<()>,
+        from: &mut StateReader<'_>,
+        take: fn(&mut StateReader<'_>, &mut Machine) -> ReadResult<()>,
     ) -> ReadResult<()> {
         let Some(left) = self.left_or_read(from)? else {
             return Ok(());
@@ -253,7 +253,7 @@ impl Restore {
         Ok(())
     }
 
-    fn record(&mut self, from: &mut Reader<'_>, table: &TableSection) -> ReadResult<()> {
+    fn record(&mut self, from: &mut StateReader<'_>, table: &TableSection) -> ReadResult<()> {
         if self.mask == 0 {
             return self.next_group(from);
         }
@@ -267,7 +267,7 @@ impl Restore {
     }
 
     /// Reads the mask of the next group. The last group is never empty.
-    fn next_group(&mut self, from: &mut Reader<'_>) -> ReadResult<()> {
+    fn next_group(&mut self, from: &mut StateReader<'_>) -> ReadResult<()> {
         let Some(left) = self.left_or_read(from)? else {
             self.group = 0;
             return Ok(());
@@ -286,7 +286,7 @@ impl Restore {
 
     /// Returns how many items follow the next one. `None` if it read the count instead, or if the
     /// section has ended.
-    fn left_or_read(&mut self, from: &mut Reader<'_>) -> ReadResult<Option<u32>> {
+    fn left_or_read(&mut self, from: &mut StateReader<'_>) -> ReadResult<Option<u32>> {
         match self.left {
             None => self.left = Some(from.u32()?),
             Some(0) => {

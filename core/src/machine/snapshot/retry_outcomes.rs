@@ -1,15 +1,15 @@
 //! Stored answers to retries, as bytes.
 
 use super::answer_codec::SnapshotField;
-use super::primitives::{ReadResult, Reader, Writer};
+use super::primitives::{ReadResult, StateReader, StateWriter};
 use crate::base::ids::{Fence, RequestSeq};
 use crate::base::limits::SESSION_WINDOW;
-use crate::machine::store::records::{Numbered, Outcome};
+use crate::machine::store::records::{NumberedOutcome, RequestOutcome};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
-impl Outcome {
-    pub(super) fn put(&self, to: &mut Writer<'_>) {
+impl RequestOutcome {
+    pub(super) fn put(&self, to: &mut StateWriter<'_>) {
         match self {
             Self::Open => panic!("a request is decided within its entry"),
             Self::Granted { fence } => {
@@ -37,7 +37,7 @@ impl Outcome {
         }
     }
 
-    pub(super) fn take(from: &mut Reader<'_>) -> ReadResult<Self> {
+    pub(super) fn take(from: &mut StateReader<'_>) -> ReadResult<Self> {
         Ok(match from.u8()? {
             1 => Self::Granted {
                 fence: Fence::new(from.u64()?),
@@ -55,7 +55,7 @@ impl Outcome {
 }
 
 /// Writes the stored answers of a session.
-pub(super) fn put_answers(to: &mut Writer<'_>, answers: &[Numbered]) {
+pub(super) fn put_answers(to: &mut StateWriter<'_>, answers: &[NumberedOutcome]) {
     to.count(answers.len());
     for answer in answers {
         to.u64(answer.seq.get());
@@ -64,13 +64,13 @@ pub(super) fn put_answers(to: &mut Writer<'_>, answers: &[Numbered]) {
     }
 }
 
-pub(super) fn take_answers(from: &mut Reader<'_>) -> ReadResult<Vec<Numbered>> {
+pub(super) fn take_answers(from: &mut StateReader<'_>) -> ReadResult<Vec<NumberedOutcome>> {
     let count = from.count(SESSION_WINDOW, "as many answers as a session's window")?;
     let answer = |_| {
-        Ok(Numbered {
+        Ok(NumberedOutcome {
             seq: RequestSeq::new(from.u64()?),
             hash: from.u64()?,
-            outcome: Outcome::take(from)?,
+            outcome: RequestOutcome::take(from)?,
         })
     };
     (0..count).map(answer).collect()

@@ -3,18 +3,18 @@
 
 use super::answer_codec::take_text;
 use super::limits_and_items::FULL_NAME_BYTES_MAX;
-use super::primitives::{ReadResult, Reader, Writer};
+use super::primitives::{ReadResult, StateReader, StateWriter};
 use super::records::{SnapshotRecord, take_key};
-use super::validate::{Expected, Restorable, has_zone};
+use super::validate::{Restorable, ValidationResult, has_zone};
 use crate::base::ids::{TicketId, ZoneId};
 use crate::base::limits::{LIMIT_NAME_BYTES_MAX, WORKER_KINDS_KEPT};
 use crate::collections::table::Ref;
-use crate::machine::limit::Review;
+use crate::machine::limit::LimitReview;
 use crate::machine::store::queue_key::QueueKey;
-use crate::machine::store::records::Work;
+use crate::machine::store::records::DeferredTask;
 use crate::machine::store::{
-    ChannelGroup, KindBits, KindId, Marks, Reopening, Room, Scope, Verdicts, WorkerKind,
-    WorkerKinds,
+    ChannelGroup, KindBits, LockAvailability, ReopenScope, Reopening, SearchMarks, WorkerKind,
+    WorkerKindId, WorkerKinds, WorkerVerdicts,
 };
 use crate::machine::work_queue::Item;
 use crate::machine::{Machine, u64_of};
@@ -24,8 +24,8 @@ use crate::protocol::key::Key;
 const EXTENDED: u8 = 9;
 
 /// Writes the fields of an item that the second level lacks, unless they are empty.
-pub(super) fn put_extension(to: &mut Writer<'_>, item: &Item) {
-    if item.resumed > 0 || item.marks != Marks::default() {
+pub(super) fn put_extension(to: &mut StateWriter<'_>, item: &Item) {
+    if item.resumed > 0 || item.marks != SearchMarks::default() {
         to.u8(EXTENDED);
         to.u64(item.resumed);
         to.name_or_none(item.marks.group);
@@ -38,11 +38,11 @@ pub(super) fn put_extension(to: &mut Writer<'_>, item: &Item) {
 }
 
 /// Reads what [`put_extension`] wrote.
-pub(super) fn take_extension(from: &mut Reader<'_>) -> ReadResult<(u64, Marks)> {
+pub(super) fn take_extension(from: &mut StateReader<'_>) -> ReadResult<(u64, SearchMarks)> {
     let start = from.at();
     if from.u8()? != EXTENDED || from.version < 13 {
         from.back_to(start);
-        return Ok((0, Marks::default()));
+        return Ok((0, SearchMarks::default()));
     }
     let (resumed, group, newest) = (from.u64()?, from.name_or_none()?, from.u64()?);
     let mut accepting = KindBits::default();
@@ -53,22 +53,22 @@ pub(super) fn take_extension(from: &mut Reader<'_>) -> ReadResult<(u64, Marks)> 
     } else if resumed == 0 && group.is_none() {
         return from.bad(8, "a turn or a mark of an item", 0);
     }
-    let verdicts = Verdicts::new(newest, accepting);
-    Ok((resumed, Marks { group, verdicts }))
+    let verdicts = WorkerVerdicts::new(newest, accepting);
+    Ok((resumed, SearchMarks { group, verdicts }))
 }
 
-fn put_turn(to: &mut Writer<'_>, turn: QueueKey) {
+fn put_turn(to: &mut StateWriter<'_>, turn: QueueKey) {
     let (came, ticket) = turn.numbers();
     to.stamp(came);
     to.u64(ticket.get());
 }
 
-fn take_turn(from: &mut Reader<'_>) -> ReadResult<QueueKey> {
+fn take_turn(from: &mut StateReader<'_>) -> ReadResult<QueueKey> {
     let (came, ticket) = (from.stamp()?, TicketId::new(from.u64()?));
     Ok(QueueKey::of_numbers(came, ticket))
 }
 
-pub(super) fn put_review(to: &mut Writer<'_>, machine: &Machine, limit: (ZoneId, u64)) {
+pub(super) fn put_review(to: &mut StateWriter<'_>, machine: &Machine, limit: (ZoneId, u64)) {
     let Some(review) = machine.reviews.get(limit) else {
         panic!("a review in the work list is unfinished");
     };
@@ -78,38 +78,41 @@ pub(super) fn put_review(to: &mut Writer<'_>, machine: &Machine, limit: (ZoneId,
 }
 
 /// Reads a review into the machine, and returns the work for it.
-pub(super) fn take_review(from: &mut Reader<'_>, machine: &mut Machine) -> ReadResult<Work> {
+pub(super) fn take_review(
+    from: &mut StateReader<'_>,
+    machine: &mut Machine,
+) -> ReadResult<DeferredTask> {
     let zone = ZoneId::new(from.u32()?);
     let name = take_text(from, FULL_NAME_BYTES_MAX)?.into();
     let after = take_turn(from)?;
-    let work = machine.reviews.insert(zone, Review { name, after });
+    let work = machine.reviews.insert(zone, LimitReview { name, after });
     work.map_or_else(|| from.bad(0, "one review of a limit", 0), Ok)
 }
 
 impl SnapshotRecord for ChannelGroup {
-    fn put(&self, to: &mut Writer<'_>) {
+    fn put(&self, to: &mut StateWriter<'_>) {
         to.u32(self.zone.get());
         to.short_string(self.queue.as_bytes());
         to.string(self.blocker.as_bytes());
         match self.room {
-            Room::None => to.u8(1),
-            Room::Before(claim) => {
+            LockAvailability::None => to.u8(1),
+            LockAvailability::Before(claim) => {
                 to.u8(2);
                 put_turn(to, claim);
             }
-            Room::All => to.u8(3),
+            LockAvailability::All => to.u8(3),
         }
     }
 
-    fn take(from: &mut Reader<'_>, _: Ref<Self>) -> ReadResult<Self> {
+    fn take(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
         Ok(Self {
             zone: ZoneId::new(from.u32()?),
             queue: take_text(from, LIMIT_NAME_BYTES_MAX)?.into(),
             blocker: Key::copied(take_key(from)?),
             room: match from.u8()? {
-                1 => Room::None,
-                2 => Room::Before(take_turn(from)?),
-                3 => Room::All,
+                1 => LockAvailability::None,
+                2 => LockAvailability::Before(take_turn(from)?),
+                3 => LockAvailability::All,
                 other => return from.bad(1, "the room of a lock, 1 to 3", other.into()),
             },
         })
@@ -117,33 +120,33 @@ impl SnapshotRecord for ChannelGroup {
 }
 
 impl Restorable for ChannelGroup {
-    fn check(&self, machine: &Machine) -> Expected {
+    fn check(&self, machine: &Machine) -> ValidationResult {
         has_zone(machine, self.zone)
     }
 }
 
 impl SnapshotRecord for Reopening {
-    fn put(&self, to: &mut Writer<'_>) {
+    fn put(&self, to: &mut StateWriter<'_>) {
         to.u32(self.zone.get());
         to.u64(self.limit);
         match self.scope {
-            Scope::Dissolve => to.u8(1),
-            Scope::Limit => to.u8(2),
-            Scope::Lock(hash) => {
+            ReopenScope::Dissolve => to.u8(1),
+            ReopenScope::Limit => to.u8(2),
+            ReopenScope::Lock(hash) => {
                 to.u8(3);
                 to.u64(hash);
             }
         }
     }
 
-    fn take(from: &mut Reader<'_>, _: Ref<Self>) -> ReadResult<Self> {
+    fn take(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
         Ok(Self {
             zone: ZoneId::new(from.u32()?),
             limit: from.u64()?,
             scope: match from.u8()? {
-                1 => Scope::Dissolve,
-                2 => Scope::Limit,
-                3 => Scope::Lock(from.u64()?),
+                1 => ReopenScope::Dissolve,
+                2 => ReopenScope::Limit,
+                3 => ReopenScope::Lock(from.u64()?),
                 other => return from.bad(1, "the groups to open, 1 to 3", other.into()),
             },
         })
@@ -151,13 +154,13 @@ impl SnapshotRecord for Reopening {
 }
 
 impl Restorable for Reopening {
-    fn check(&self, machine: &Machine) -> Expected {
+    fn check(&self, machine: &Machine) -> ValidationResult {
         has_zone(machine, self.zone)
     }
 }
 
 impl SnapshotRecord for WorkerKinds {
-    fn put(&self, to: &mut Writer<'_>) {
+    fn put(&self, to: &mut StateWriter<'_>) {
         to.u32(self.zone.get());
         to.count(self.all.len());
         for kind in &self.all {
@@ -167,7 +170,7 @@ impl SnapshotRecord for WorkerKinds {
         }
     }
 
-    fn take(from: &mut Reader<'_>, _: Ref<Self>) -> ReadResult<Self> {
+    fn take(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
         let zone = ZoneId::new(from.u32()?);
         let count = from.count(u64_of(WORKER_KINDS_KEPT), "as many as are remembered")?;
         let all = (0..count).map(|_| take_kind(from));
@@ -176,16 +179,16 @@ impl SnapshotRecord for WorkerKinds {
     }
 }
 
-fn take_kind(from: &mut Reader<'_>) -> ReadResult<WorkerKind> {
+fn take_kind(from: &mut StateReader<'_>) -> ReadResult<WorkerKind> {
     let number = from.counter()?;
     let bit = usize::try_from(from.u32()?).unwrap_or(usize::MAX);
     let workers = Key::copied(take_key(from)?);
-    let kind = WorkerKind::new(KindId { number, bit }, workers);
+    let kind = WorkerKind::new(WorkerKindId { number, bit }, workers);
     kind.map_or_else(|| from.bad(0, "the key of workers", 0), Ok)
 }
 
 impl Restorable for WorkerKinds {
-    fn check(&self, machine: &Machine) -> Expected {
+    fn check(&self, machine: &Machine) -> ValidationResult {
         has_zone(machine, self.zone)
     }
 }

@@ -1,14 +1,14 @@
 //! The sections of a snapshot, in order. Writing, reading and hashing all follow [`TABLES`].
 
-use super::primitives::{ReadResult, Reader, Writer};
+use super::primitives::{ReadResult, StateReader, StateWriter};
 use super::validate::Restorable;
 use crate::collections::table::Ref;
 use crate::machine::limit::Limit;
 use crate::machine::store::holder_counts::HolderCounts;
 use crate::machine::store::records::{
-    Grant, Hold, Lock, LockMetadata, QueueEntry, Request, Session, Ticket, User, WaitQueue,
+    Grant, Hold, KeyedRequest, Lock, LockMetadata, QueueEntry, Session, Ticket, User, WaitQueue,
 };
-use crate::machine::store::{ChannelGroup, Cursor, Reopening, WorkerKinds};
+use crate::machine::store::{ChannelGroup, Reopening, RoundRobinCursor, WorkerKinds};
 use crate::machine::work_queue::Item;
 use crate::machine::{Machine, u64_of};
 use alloc::vec::Vec;
@@ -19,7 +19,7 @@ pub(super) const TABLES: &[TableSection] = &[
     TableSection::of::<Lock>(10),
     TableSection::of::<WaitQueue>(10),
     TableSection::of::<Session>(10),
-    TableSection::of::<Request>(10),
+    TableSection::of::<KeyedRequest>(10),
     TableSection::of::<User>(11),
     TableSection::of::<Grant>(10),
     TableSection::of::<Hold>(10),
@@ -28,7 +28,7 @@ pub(super) const TABLES: &[TableSection] = &[
     TableSection::of::<LockMetadata>(10),
     TableSection::of::<Limit>(12),
     TableSection::of::<Item>(12),
-    TableSection::of::<Cursor>(12),
+    TableSection::of::<RoundRobinCursor>(12),
     TableSection::of::<ChannelGroup>(13),
     TableSection::of::<Reopening>(13),
     TableSection::of::<WorkerKinds>(13),
@@ -43,9 +43,9 @@ pub(super) struct TableSection {
     /// Writes one group and returns its number of records. `None` at the end of the table.
     pub(super) sweep: fn(&mut Machine, &mut Vec<u8>) -> Option<usize>,
     /// Writes the whole table at once.
-    pub(super) put: fn(&Machine, &mut Writer<'_>),
+    pub(super) put: fn(&Machine, &mut StateWriter<'_>),
     /// Reads the record for a slot, checks it, and adds it.
-    pub(super) take: fn(&mut Machine, &mut Reader<'_>, usize) -> ReadResult<()>,
+    pub(super) take: fn(&mut Machine, &mut StateReader<'_>, usize) -> ReadResult<()>,
 }
 
 impl TableSection {
@@ -62,7 +62,7 @@ impl TableSection {
 
 fn sweep<T: Restorable>(machine: &mut Machine, out: &mut Vec<u8>) -> Option<usize> {
     let start = out.len();
-    let mut to = Writer(out);
+    let mut to = StateWriter(out);
     to.u64(0);
     let Some(used) = T::table_mut(machine).sweep(|record| record.put(&mut to)) else {
         out.truncate(start);
@@ -74,7 +74,7 @@ fn sweep<T: Restorable>(machine: &mut Machine, out: &mut Vec<u8>) -> Option<usiz
     usize::try_from(used.count_ones()).ok()
 }
 
-fn put<T: Restorable>(machine: &Machine, to: &mut Writer<'_>) {
+fn put<T: Restorable>(machine: &Machine, to: &mut StateWriter<'_>) {
     to.count(T::table(machine).len());
     for (at, record) in T::table(machine).iter() {
         to.name(at);
@@ -84,7 +84,7 @@ fn put<T: Restorable>(machine: &Machine, to: &mut Writer<'_>) {
 
 fn take<T: Restorable>(
     machine: &mut Machine,
-    from: &mut Reader<'_>,
+    from: &mut StateReader<'_>,
     slot: usize,
 ) -> ReadResult<()> {
     let Some(at) = u32::try_from(slot + 1).ok().and_then(Ref::from_raw) else {

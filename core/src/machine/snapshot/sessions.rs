@@ -1,13 +1,13 @@
 //! Sessions as bytes.
 
-use super::primitives::{ReadResult, Reader, Writer};
+use super::primitives::{ReadResult, StateReader, StateWriter};
 use super::records::SnapshotRecord;
 use super::retry_outcomes::{put_answers, take_answers};
 use crate::base::ids::{Fence, RequestSeq, SessionId, ZoneId};
 use crate::base::limits::{HELD_UP_BY_MAX, IDENTIFIER_BYTES_MAX, TAKEN_MAX};
 use crate::collections::table::Ref;
-use crate::machine::delivery::session_connections::{SessionConnections, Support};
-use crate::machine::store::records::{Ending, Session};
+use crate::machine::delivery::session_connections::{ServerSupport, SessionConnections};
+use crate::machine::store::records::{Session, SessionEnding};
 use crate::machine::u64_of;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -20,7 +20,7 @@ const CONNECTED: u8 = 8;
 const OWNED: u8 = 16;
 
 impl SnapshotRecord for Session {
-    fn put(&self, to: &mut Writer<'_>) {
+    fn put(&self, to: &mut StateWriter<'_>) {
         to.u128(self.id.get());
         to.u32(self.zone.get());
         to.u32(self.ttl_ms);
@@ -28,9 +28,9 @@ impl SnapshotRecord for Session {
         to.u64(self.done_through.get());
         let ending = match self.ending {
             None => 0,
-            Some(Ending::Expired) => 1,
-            Some(Ending::Closed) => 2,
-            Some(Ending::Killed) => 3,
+            Some(SessionEnding::Expired) => 1,
+            Some(SessionEnding::Closed) => 2,
+            Some(SessionEnding::Killed) => 3,
         };
         let threads = if self.threads { THREADS } else { 0 };
         let connected = self.connections.as_ref().map_or(0, |_| CONNECTED);
@@ -48,7 +48,7 @@ impl SnapshotRecord for Session {
         put_answers(to, &self.answers);
     }
 
-    fn take(from: &mut Reader<'_>, _: Ref<Self>) -> ReadResult<Self> {
+    fn take(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
         let id = SessionId::new(from.u128()?);
         let zone = ZoneId::new(from.u32()?);
         let ttl_ms = from.u32()?;
@@ -59,9 +59,9 @@ impl SnapshotRecord for Session {
         let is_owned = state & OWNED != 0;
         let ending = match state & !(THREADS | CONNECTED | OWNED) {
             0 => None,
-            1 => Some(Ending::Expired),
-            2 => Some(Ending::Closed),
-            3 => Some(Ending::Killed),
+            1 => Some(SessionEnding::Expired),
+            2 => Some(SessionEnding::Closed),
+            3 => Some(SessionEnding::Killed),
             _ => return from.bad(1, "a session's end, 0 to 3, and 4, 8 and 16", state.into()),
         };
         Ok(Self {
@@ -86,14 +86,14 @@ impl SnapshotRecord for Session {
 }
 
 /// Reads the hash of the user that opened a session. Without a user there is none.
-fn take_owner(from: &mut Reader<'_>) -> ReadResult<u64> {
+fn take_owner(from: &mut StateReader<'_>) -> ReadResult<u64> {
     match from.u64()? {
         0 => from.bad(8, "the hash of a user", 0),
         owner => Ok(owner),
     }
 }
 
-fn put_connections(to: &mut Writer<'_>, connections: &SessionConnections) {
+fn put_connections(to: &mut StateWriter<'_>, connections: &SessionConnections) {
     to.u32(connections.grace_ms);
     to.count(connections.servers.len());
     for support in &connections.servers {
@@ -103,23 +103,23 @@ fn put_connections(to: &mut Writer<'_>, connections: &SessionConnections) {
 }
 
 /// Reads which servers support a session. They are ordered by server number.
-fn take_connections(from: &mut Reader<'_>) -> ReadResult<Box<SessionConnections>> {
+fn take_connections(from: &mut StateReader<'_>) -> ReadResult<Box<SessionConnections>> {
     let grace_ms = from.u32()?;
     let count = from.count(u64_of(HELD_UP_BY_MAX), "as many as hold up one session")?;
-    let mut servers: Vec<Support> = Vec::new();
+    let mut servers: Vec<ServerSupport> = Vec::new();
     for _ in 0..count {
         let report = from.command_id()?;
         if servers.last().map(|last| last.report.node) >= Some(report.node) {
             return from.bad(24, "a server after the one before", report.node.get());
         }
         let until = from.stamp()?;
-        servers.push(Support { report, until });
+        servers.push(ServerSupport { report, until });
     }
     Ok(Box::new(SessionConnections { grace_ms, servers }))
 }
 
 /// Reads the grants that operators took from a session or revoked.
-fn take_taken(from: &mut Reader<'_>) -> ReadResult<Vec<Fence>> {
+fn take_taken(from: &mut StateReader<'_>) -> ReadResult<Vec<Fence>> {
     let count = from.count(u64_of(TAKEN_MAX), "as many as are taken from one session")?;
     (0..count).map(|_| from.u64().map(Fence::new)).collect()
 }

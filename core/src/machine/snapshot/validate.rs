@@ -4,46 +4,50 @@ use super::records::SnapshotRecord;
 use crate::base::ids::{Fence, Version, ZoneId};
 use crate::collections::table::Ref;
 use crate::machine::Machine;
-use crate::machine::store::Tabled;
+use crate::machine::store::TableRecord;
 use crate::machine::store::holder_counts::{HolderCounts, PackedMode};
 use crate::machine::store::records::{
-    Grant, Hold, Lock, LockMetadata, QueueEntry, Request, Session, Ticket, User, WaitQueue,
+    Grant, Hold, KeyedRequest, Lock, LockMetadata, QueueEntry, Session, Ticket, User, WaitQueue,
 };
 
 /// The result of a check. The error says what was expected.
-pub(super) type Expected = Result<(), &'static str>;
+pub(super) type ValidationResult = Result<(), &'static str>;
 
 /// A record of a table: what it requires, and how it is added.
-pub(super) trait Restorable: SnapshotRecord + Tabled {
+pub(super) trait Restorable: SnapshotRecord + TableRecord {
     /// Checks that all records it refers to exist.
-    fn check(&self, machine: &Machine) -> Expected;
+    fn check(&self, machine: &Machine) -> ValidationResult;
 
     /// Links the record, if the check of later ones depends on that. `rebuild` does the rest.
     fn enlist(_: &mut Machine, _: Ref<Self>) {}
 }
 
-pub(super) fn there(is_there: bool, expected: &'static str) -> Expected {
+pub(super) fn there(is_there: bool, expected: &'static str) -> ValidationResult {
     if is_there { Ok(()) } else { Err(expected) }
 }
 
-pub(super) fn has_zone(machine: &Machine, zone: ZoneId) -> Expected {
+pub(super) fn has_zone(machine: &Machine, zone: ZoneId) -> ValidationResult {
     there(machine.zones.contains_key(&zone), "a zone that is listed")
 }
 
 /// Checks that a reference, if there is one, leads to a record.
-fn has<T: Tabled>(machine: &Machine, at: Option<Ref<T>>, expected: &'static str) -> Expected {
+fn has<T: TableRecord>(
+    machine: &Machine,
+    at: Option<Ref<T>>,
+    expected: &'static str,
+) -> ValidationResult {
     let is_there = at.is_none_or(|at| T::table(machine).peek(at).is_some());
     there(is_there, expected)
 }
 
 impl Restorable for HolderCounts {
-    fn check(&self, _: &Machine) -> Expected {
+    fn check(&self, _: &Machine) -> ValidationResult {
         Ok(())
     }
 }
 
 impl Restorable for LockMetadata {
-    fn check(&self, machine: &Machine) -> Expected {
+    fn check(&self, machine: &Machine) -> ValidationResult {
         has_zone(machine, self.zone)?;
         let is_blank = self.is_blank();
         let has_version = self.version > Version::default();
@@ -65,7 +69,7 @@ fn is_shared_so(
     lock: Ref<Lock>,
     packed_mode: PackedMode,
     counted: bool,
-) -> Expected {
+) -> ValidationResult {
     let lock = machine.locks.peek(lock);
     let fits = match lock.and_then(|lock| machine.locks.counts(lock)) {
         None => {
@@ -78,14 +82,14 @@ fn is_shared_so(
 }
 
 impl Restorable for Lock {
-    fn check(&self, machine: &Machine) -> Expected {
+    fn check(&self, machine: &Machine) -> ValidationResult {
         has(machine, self.counts, "an existing count of holders")?;
         has_zone(machine, self.zone)
     }
 }
 
 impl Restorable for WaitQueue {
-    fn check(&self, machine: &Machine) -> Expected {
+    fn check(&self, machine: &Machine) -> ValidationResult {
         let lock = machine.locks.peek(self.lock);
         there(
             lock.is_some_and(|lock| lock.queue.is_none()),
@@ -99,7 +103,7 @@ impl Restorable for WaitQueue {
 }
 
 impl Restorable for Session {
-    fn check(&self, machine: &Machine) -> Expected {
+    fn check(&self, machine: &Machine) -> ValidationResult {
         has_zone(machine, self.zone)?;
         let connections = self.connections.as_ref();
         there(
@@ -109,20 +113,20 @@ impl Restorable for Session {
     }
 }
 
-impl Restorable for Request {
-    fn check(&self, machine: &Machine) -> Expected {
+impl Restorable for KeyedRequest {
+    fn check(&self, machine: &Machine) -> ValidationResult {
         has_zone(machine, self.zone)
     }
 }
 
 impl Restorable for User {
-    fn check(&self, machine: &Machine) -> Expected {
+    fn check(&self, machine: &Machine) -> ValidationResult {
         has_zone(machine, self.zone)
     }
 }
 
 impl Restorable for Grant {
-    fn check(&self, machine: &Machine) -> Expected {
+    fn check(&self, machine: &Machine) -> ValidationResult {
         has_zone(machine, self.zone)?;
         has(machine, self.session(), "an existing session")?;
         has(machine, self.user, "an existing user")?;
@@ -131,7 +135,7 @@ impl Restorable for Grant {
 }
 
 impl Restorable for Hold {
-    fn check(&self, machine: &Machine) -> Expected {
+    fn check(&self, machine: &Machine) -> ValidationResult {
         has(machine, Some(self.grant), "an existing grant")?;
         has(machine, Some(self.lock), "an existing lock")?;
         is_shared_so(machine, self.lock, self.packed_mode, true)
@@ -139,7 +143,7 @@ impl Restorable for Hold {
 }
 
 impl Restorable for QueueEntry {
-    fn check(&self, machine: &Machine) -> Expected {
+    fn check(&self, machine: &Machine) -> ValidationResult {
         let ticket = machine.tickets.peek(self.ticket);
         there(ticket.is_some(), "an existing ticket")?;
         let lock = machine.queues.peek(self.queue).map(|queue| queue.lock);
@@ -150,7 +154,7 @@ impl Restorable for QueueEntry {
 }
 
 impl Restorable for Ticket {
-    fn check(&self, machine: &Machine) -> Expected {
+    fn check(&self, machine: &Machine) -> ValidationResult {
         has_zone(machine, self.zone)?;
         has(machine, self.session(), "an existing session")?;
         has(machine, self.user(), "an existing user")?;

@@ -1,15 +1,15 @@
 //! Grants, and their holds of locks.
 
-use super::per_zone::PerZone;
+use super::per_zone::ZoneCounts;
 use super::{Locks, Queues, Sessions};
 use crate::base::hash::hash64;
 use crate::base::ids::{Fence, ZoneId};
 use crate::base::time::ClusterTime;
-use crate::collections::hash_index::{Hasher, Index};
+use crate::collections::hash_index::{HashIndex, NameHasher};
 use crate::collections::named_table::NamedTable;
 use crate::collections::ring::{self, RingLinks};
 use crate::collections::table::{Ref, Table};
-use crate::machine::integrity::audit::{Checked, must};
+use crate::machine::integrity::audit::{AuditResult, must};
 use crate::machine::store::holder_counts::PackedMode;
 use crate::machine::store::records::{Expiry, Grant, Hold, Lock, Session};
 use alloc::vec::Vec;
@@ -21,9 +21,9 @@ pub(in crate::machine) struct Grants {
     table: NamedTable<Grant>,
     holds: Table<Hold>,
     /// The holds of re-entrant grants, by session and lock.
-    reentrant: Index<Hold>,
+    reentrant: HashIndex<Hold>,
     /// The number of holds.
-    held: PerZone,
+    held: ZoneCounts,
 }
 
 tables!(Grants in grants: NamedTable<Grant> { Grant in table, Hold in holds });
@@ -54,7 +54,7 @@ fn of_session(grant: &mut Grant) -> &mut RingLinks<Grant> {
 }
 
 impl Grants {
-    pub(crate) fn new(hasher: Hasher) -> Self {
+    pub(crate) fn new(hasher: NameHasher) -> Self {
         Self {
             table: NamedTable::new(hasher),
             ..Self::default()
@@ -311,7 +311,7 @@ impl Grants {
         locks: &mut Locks,
         queues: &Queues,
         sessions: &mut Sessions,
-    ) -> Checked {
+    ) -> AuditResult {
         must(self.table.rebuild_index(), "a grant is found by its fence")?;
         let grants = self.table.iter().map(|(at, grant)| (grant.fence, at));
         let mut grants: Vec<(Fence, Ref<Grant>)> = grants.collect();
@@ -334,7 +334,7 @@ impl Grants {
     }
 
     /// Checks indexes, timers and counts.
-    pub(crate) fn audit(&self) -> Checked {
+    pub(crate) fn audit(&self) -> AuditResult {
         let holds = || self.holds.iter().map(|(_, hold)| hold);
         let zones = holds().map(|hold| (self.table.at(hold.grant).zone, 1));
         must(self.held.counts(zones), "zones count what is held")?;

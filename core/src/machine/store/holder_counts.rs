@@ -226,14 +226,14 @@ impl HolderCounts {
 /// each wait for what the other holds would wait forever, and these numbers show whether that
 /// happens.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub(in crate::machine) struct Conversions {
+pub(in crate::machine) struct ConversionCounts {
     /// The number of conversions to each mode.
     targets: [u32; MODES],
     /// The permits that the converting grants hold.
     held: u64,
 }
 
-impl Conversions {
+impl ConversionCounts {
     pub(in crate::machine) fn add(&mut self, old: PackedMode, new: PackedMode) {
         self.count(old, new, |count, n| count.checked_add(n));
     }

@@ -4,15 +4,15 @@
 //! have items, and are derived from those. Their slots differ between servers, so no order depends on
 //! them.
 
-use super::per_zone::PerZone;
+use super::per_zone::ZoneCounts;
 use crate::base::hash::hash64;
 use crate::base::ids::{ItemId, ZoneId};
 use crate::base::limits::SELECTORS_MAX;
 use crate::base::time::ClusterTime;
-use crate::collections::hash_index::Hasher;
+use crate::collections::hash_index::NameHasher;
 use crate::collections::named_table::NamedTable;
 use crate::collections::table::{Ref, Table};
-use crate::machine::integrity::audit::{Checked, must};
+use crate::machine::integrity::audit::{AuditResult, must};
 use crate::machine::work_queue::{Item, ItemState};
 use crate::protocol::key::Key;
 use crate::protocol::worker_request::ChannelOrder;
@@ -22,26 +22,30 @@ use alloc::vec::Vec;
 use blocked_channels::GroupEntry;
 use core::cmp::Reverse;
 use core::ops::Bound;
-use ready_channels::{NextItem, Ready};
+use ready_channels::{NextItem, ReadyChannels};
 
 mod blocked_channels;
 mod channel_tree;
 mod ready_channels;
 mod worker_verdicts;
 
-pub(in crate::machine) use blocked_channels::{ChannelGroup, Reopening, Room, Scope};
-pub(in crate::machine) use ready_channels::{Walk, WalkPosition};
-pub(in crate::machine) use worker_verdicts::{KindBits, KindId, Verdicts, WorkerKind, WorkerKinds};
+pub(in crate::machine) use blocked_channels::{
+    ChannelGroup, LockAvailability, ReopenScope, Reopening,
+};
+pub(in crate::machine) use ready_channels::{ChannelWalk, WalkPosition};
+pub(in crate::machine) use worker_verdicts::{
+    KindBits, WorkerKind, WorkerKindId, WorkerKinds, WorkerVerdicts,
+};
 
 /// The nodes of search trees that are visited when a channel moves among the ready ones, in a large queue.
 pub(in crate::machine) const RELIST_VISITS: usize = 64;
 
 /// What searches know of a ready channel. Only its next item has marks.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub(in crate::machine) struct Marks {
+pub(in crate::machine) struct SearchMarks {
     /// The group in which the channel waits at a lock.
     pub(in crate::machine) group: Option<Ref<ChannelGroup>>,
-    pub(in crate::machine) verdicts: Verdicts,
+    pub(in crate::machine) verdicts: WorkerVerdicts,
 }
 
 /// A channel with items that have not failed.
@@ -67,11 +71,11 @@ pub(in crate::machine) struct WorkQueue {
     /// The number of ready channels.
     ready: usize,
     /// The ready channels that are in no group.
-    ungrouped: Ready,
+    ungrouped: ReadyChannels,
     /// The groups by the key of their lock.
     groups: BTreeMap<Key, Ref<ChannelGroup>>,
     /// The slots of the groups.
-    groups_by_room: BTreeSet<(Room, u32)>,
+    groups_by_room: BTreeSet<(LockAvailability, u32)>,
 }
 
 /// What a queue contains.
@@ -86,7 +90,7 @@ pub(in crate::machine) struct ItemCounts {
 /// Where the round robins of a queue continue. Workers that accept different channels have one each:
 /// a common one would move each of them to the same few channels again and again.
 #[derive(Clone, Debug)]
-pub(in crate::machine) struct Cursor {
+pub(in crate::machine) struct RoundRobinCursor {
     pub(in crate::machine) zone: ZoneId,
     pub(in crate::machine) queue: Box<str>,
     /// The hashes of the workers' key and of the channel that they took last, the latest first.
@@ -95,7 +99,7 @@ pub(in crate::machine) struct Cursor {
 
 /// A channel that a round robin gives to a worker.
 #[derive(Debug)]
-pub(in crate::machine) struct Turn {
+pub(in crate::machine) struct RoundRobinTurn {
     /// The key that workers with the same selector and tolerated taints have in common.
     pub(in crate::machine) workers: Key,
     pub(in crate::machine) channel: Key,
@@ -105,13 +109,13 @@ pub(in crate::machine) struct Turn {
 #[derive(Debug, Default)]
 pub(in crate::machine) struct Items {
     table: NamedTable<Item>,
-    cursors: NamedTable<Cursor>,
+    cursors: NamedTable<RoundRobinCursor>,
     channels: NamedTable<Channel>,
     queues: NamedTable<WorkQueue>,
-    bytes: PerZone,
+    bytes: ZoneCounts,
     groups: Table<ChannelGroup>,
     /// The channels of each group, by its slot.
-    parked: BTreeMap<u32, Ready>,
+    parked: BTreeMap<u32, ReadyChannels>,
     group_index: BTreeSet<GroupEntry>,
     reopenings: Table<Reopening>,
     pending: BTreeMap<Reopening, Ref<Reopening>>,
@@ -120,7 +124,7 @@ pub(in crate::machine) struct Items {
 }
 
 tables!(Items in items: NamedTable<Item> {
-    Item in table, Cursor in cursors, ChannelGroup in groups, Reopening in reopenings,
+    Item in table, RoundRobinCursor in cursors, ChannelGroup in groups, Reopening in reopenings,
     WorkerKinds in kinds; channels, queues
 });
 
@@ -150,7 +154,7 @@ impl WorkQueue {
 }
 
 impl Items {
-    pub(crate) fn new(hasher: Hasher) -> Self {
+    pub(crate) fn new(hasher: NameHasher) -> Self {
         Self {
             table: NamedTable::new(hasher),
             cursors: NamedTable::new(hasher),
@@ -209,7 +213,7 @@ impl Items {
         &'a self,
         queue: &'a WorkQueue,
         groups: &[Ref<ChannelGroup>],
-        walk: Walk,
+        walk: ChannelWalk,
     ) -> impl Iterator<Item = Ref<Item>> + use<'a> {
         let parked = groups.iter().filter_map(|at| self.parked.get(&at.raw()));
         let sets = [&queue.ungrouped].into_iter().chain(parked);
@@ -232,7 +236,7 @@ impl Items {
     }
 
     /// Where a walk comes to an item. `None` unless it is the next one of a ready channel.
-    pub(crate) fn position_in(&self, walk: Walk, item: &Item) -> Option<WalkPosition> {
+    pub(crate) fn position_in(&self, walk: ChannelWalk, item: &Item) -> Option<WalkPosition> {
         let channel = item.channel.as_bytes();
         let next = self.next_item(self.channels.named(item.zone, channel)?)?;
         (next.id == item.id).then(|| next.position_in(walk, hash64(channel)))
@@ -249,13 +253,17 @@ impl Items {
     }
 
     /// Lets a round robin continue after the channel of this turn.
-    pub(crate) fn pass(&mut self, zone: ZoneId, Turn { workers, channel }: &Turn) {
+    pub(crate) fn pass(
+        &mut self,
+        zone: ZoneId,
+        RoundRobinTurn { workers, channel }: &RoundRobinTurn,
+    ) {
         let at = self
             .cursors
             .named(zone, channel.queue())
             .unwrap_or_else(|| {
                 let (queue, last) = (channel.queue().into(), Vec::new());
-                self.cursors.insert(Cursor { zone, queue, last })
+                self.cursors.insert(RoundRobinCursor { zone, queue, last })
             });
         let (last, own) = (
             &mut self.cursors.at_mut(at).last,
@@ -285,7 +293,7 @@ impl Items {
     }
 
     /// Changes the marks of the next item of a ready channel.
-    pub(crate) fn mark(&mut self, at: Ref<Item>, change: impl FnOnce(&mut Marks)) {
+    pub(crate) fn mark(&mut self, at: Ref<Item>, change: impl FnOnce(&mut SearchMarks)) {
         let channel = self.channel_for(at);
         self.edit(channel, |items| change(&mut items.table.at_mut(at).marks));
     }
@@ -293,7 +301,7 @@ impl Items {
     /// Forgets which workers accept a channel, because its taints change.
     pub(crate) fn forget_verdicts(&mut self, zone: ZoneId, channel: &[u8]) {
         if let Some(first) = self.first_of(zone, channel) {
-            self.mark(first, |marks| marks.verdicts = Verdicts::default());
+            self.mark(first, |marks| marks.verdicts = WorkerVerdicts::default());
         }
     }
 
@@ -377,12 +385,12 @@ impl Items {
             queue.ready += 1;
             set_of(queue, &mut self.parked, after).insert(hash, after, weight);
         }
-        let Some(before) = before.filter(|it| it.marks != Marks::default()) else {
+        let Some(before) = before.filter(|it| it.marks != SearchMarks::default()) else {
             return;
         };
         let is_next = after.is_some_and(|after| after.at == before.at);
         if !is_next && self.table.peek(before.at).is_some() {
-            self.table.at_mut(before.at).marks = Marks::default();
+            self.table.at_mut(before.at).marks = SearchMarks::default();
         }
         if let Some(group) = before.marks.group {
             self.tidy_up_group(group);
@@ -448,7 +456,7 @@ impl Items {
     }
 
     /// Builds channels, queues and timers, after a snapshot was read.
-    pub(crate) fn rebuild(&mut self) -> Checked {
+    pub(crate) fn rebuild(&mut self) -> AuditResult {
         must(self.table.rebuild_index(), "an item is found by its number")?;
         must(self.cursors.rebuild_index(), "a queue has one cursor")?;
         let all: Vec<Ref<Item>> = self.table.iter().map(|(at, _)| at).collect();
@@ -479,14 +487,14 @@ impl Items {
         let is_own =
             |group: &ChannelGroup| group.zone == item.zone && *group.queue == *item.channel.queue();
         let group = item.marks.group;
-        item.marks == Marks::default()
+        item.marks == SearchMarks::default()
             || item.state == ItemState::Waiting
                 && self.first_of(item.zone, item.channel.as_bytes()) == Some(at)
                 && group.is_none_or(|group| self.groups.peek(group).is_some_and(is_own))
     }
 
     /// Checks all that is derived, by building it again.
-    pub(crate) fn audit(&self) -> Checked {
+    pub(crate) fn audit(&self) -> AuditResult {
         let is_timed = |item: &Item| item.state.is_timed();
         let is_sound = self.table.is_sound(is_timed);
         must(is_sound, "an item is found, and its state ends in time")?;
@@ -530,9 +538,9 @@ impl Items {
 /// The set of ready channels that lists the channel of this item.
 fn set_of<'a>(
     queue: &'a mut WorkQueue,
-    parked: &'a mut BTreeMap<u32, Ready>,
+    parked: &'a mut BTreeMap<u32, ReadyChannels>,
     next: &NextItem,
-) -> &'a mut Ready {
+) -> &'a mut ReadyChannels {
     match next.marks.group {
         Some(group) => parked.entry(group.raw()).or_default(),
         None => &mut queue.ungrouped,

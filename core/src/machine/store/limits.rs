@@ -5,14 +5,14 @@
 //! cost does not depend on the number of limits. A node is known by the hash of its path alone: a
 //! collision costs a needless step, and changes no result.
 
-use super::per_zone::PerZone;
+use super::per_zone::ZoneCounts;
 use crate::base::ids::ZoneId;
 use crate::base::limits::CLAIM_LIMITS_MAX;
 use crate::base::name_pairs::RawPair;
-use crate::collections::hash_index::{Hasher, Index};
+use crate::collections::hash_index::{HashIndex, NameHasher};
 use crate::collections::named_table::NamedTable;
 use crate::collections::table::Ref;
-use crate::machine::integrity::audit::{Checked, must};
+use crate::machine::integrity::audit::{AuditResult, must};
 use crate::machine::limit::Limit;
 use crate::protocol::answer::{Refusal, Table};
 use crate::protocol::key::Key;
@@ -26,18 +26,18 @@ const USUAL_LIMITS: usize = 16;
 
 /// The limits and overrides of all zones.
 #[derive(Debug, Default)]
-pub(in crate::machine) struct Rules {
+pub(in crate::machine) struct LimitRules {
     table: NamedTable<Limit>,
     /// The limits by the path of their group.
-    by_path: Index<Limit>,
+    by_path: HashIndex<Limit>,
     /// The hashes of the nodes with further steps, each with the number of limits below it.
     inner: HashTable<(u64, u32)>,
     /// The slots of the overrides of each limit that has some, by the slot of the limit.
     overrides: BTreeMap<u32, BTreeSet<u32>>,
-    counts: PerZone,
+    counts: ZoneCounts,
 }
 
-tables!(Rules in rules: NamedTable<Limit> { Limit in table });
+tables!(LimitRules in rules: NamedTable<Limit> { Limit in table });
 
 /// The path of the root of a trie: that of the overrides of a limit, or that of all limits. No name of
 /// a pair begins with the byte ff.
@@ -52,7 +52,7 @@ fn root(overridden: Option<&str>) -> Vec<u8> {
 }
 
 /// The hashes of the nodes between the root and a limit, and that of its own node.
-fn nodes(hasher: Hasher, limit: &Limit) -> (Vec<u64>, u64) {
+fn nodes(hasher: NameHasher, limit: &Limit) -> (Vec<u64>, u64) {
     let (mut path, mut before) = (root(limit.overrides()), Vec::new());
     for pair in limit.group.raw() {
         pair.write(&mut path);
@@ -63,7 +63,7 @@ fn nodes(hasher: Hasher, limit: &Limit) -> (Vec<u64>, u64) {
 }
 
 /// A limit or an override that applies to a claim.
-pub(in crate::machine) struct Applying<'r> {
+pub(in crate::machine) struct ApplicableLimit<'r> {
     pub(in crate::machine) limit: &'r Limit,
     /// The key of its counter for the claim's values.
     pub(in crate::machine) counter: Key,
@@ -82,11 +82,11 @@ struct GroupSearch<'a, 'r> {
     root: usize,
     /// The pairs of the claim that allowed the steps of `path`.
     matched: Vec<RawPair<'a>>,
-    found: &'a mut Vec<Applying<'r>>,
+    found: &'a mut Vec<ApplicableLimit<'r>>,
 }
 
-impl Rules {
-    pub(crate) fn new(hasher: Hasher) -> Self {
+impl LimitRules {
+    pub(crate) fn new(hasher: NameHasher) -> Self {
         Self {
             table: NamedTable::new(hasher),
             ..Self::default()
@@ -139,7 +139,7 @@ impl Rules {
         &self,
         zone: ZoneId,
         pairs: &[u8],
-    ) -> Result<Vec<Applying<'_>>, Refusal> {
+    ) -> Result<Vec<ApplicableLimit<'_>>, Refusal> {
         let mut found = Vec::new();
         if self.counts.of(zone) > 0 {
             found.reserve(USUAL_LIMITS);
@@ -154,7 +154,7 @@ impl Rules {
         &'r self,
         (zone, overridden): (ZoneId, Option<&'r str>),
         pairs: &[u8],
-        found: &mut Vec<Applying<'r>>,
+        found: &mut Vec<ApplicableLimit<'r>>,
     ) {
         let path = root(overridden);
         let mut search = GroupSearch {
@@ -196,7 +196,7 @@ impl Rules {
     /// Adds the limit that a search has reached, and those of its overrides that apply.
     fn add_found<'r>(&'r self, search: &mut GroupSearch<'_, 'r>, at: Ref<Limit>) {
         let (limit, own) = (self.table.at(at), search.found.len());
-        search.found.push(Applying {
+        search.found.push(ApplicableLimit {
             limit,
             counter: Key::counter(&limit.name, search.matched.iter().copied()),
             is_replaced: false,
@@ -268,7 +268,7 @@ impl Rules {
     }
 
     /// Builds the indexes, after a snapshot was read.
-    pub(crate) fn rebuild(&mut self) -> Checked {
+    pub(crate) fn rebuild(&mut self) -> AuditResult {
         must(self.table.rebuild_index(), "a limit is found by its name")?;
         let all: Vec<Ref<Limit>> = self.table.iter().map(|(at, _)| at).collect();
         for at in all {
@@ -284,7 +284,7 @@ impl Rules {
     }
 
     /// Checks indexes and counts.
-    pub(crate) fn audit(&self) -> Checked {
+    pub(crate) fn audit(&self) -> AuditResult {
         let all = || self.table.iter().map(|(_, limit)| limit);
         let zones = all().map(|limit| (limit.zone, 1));
         must(self.counts.counts(zones), "zones count their limits")?;

@@ -2,10 +2,10 @@
 
 use super::Queues;
 use crate::base::ids::ZoneId;
-use crate::collections::hash_index::Hasher;
+use crate::collections::hash_index::NameHasher;
 use crate::collections::named_table::NamedTable;
 use crate::collections::table::{Ref, Table};
-use crate::machine::integrity::audit::{Checked, must};
+use crate::machine::integrity::audit::{AuditResult, must};
 use crate::machine::store::holder_counts::{HolderCounts, PackedMode};
 use crate::machine::store::records::Lock;
 use crate::protocol::command::Mode;
@@ -23,7 +23,7 @@ pub(in crate::machine) struct Locks {
 tables!(Locks in locks: NamedTable<Lock> { Lock in table, HolderCounts in counts });
 
 impl Locks {
-    pub(crate) fn new(hasher: Hasher) -> Self {
+    pub(crate) fn new(hasher: NameHasher) -> Self {
         let (table, counts) = (NamedTable::new(hasher), Table::default());
         Self { table, counts }
     }
@@ -156,7 +156,7 @@ impl Locks {
     }
 
     /// Builds the index after a snapshot was read.
-    pub(crate) fn rebuild(&mut self) -> Checked {
+    pub(crate) fn rebuild(&mut self) -> AuditResult {
         must(self.table.rebuild_index(), "a lock is found by its key")
     }
 }

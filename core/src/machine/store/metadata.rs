@@ -1,23 +1,23 @@
 //! The data on locks, and its size in each zone.
 
-use super::per_zone::PerZone;
-use crate::collections::hash_index::Hasher;
+use super::per_zone::ZoneCounts;
+use crate::collections::hash_index::NameHasher;
 use crate::collections::named_table::NamedTable;
-use crate::machine::integrity::audit::{Checked, must};
+use crate::machine::integrity::audit::{AuditResult, must};
 use crate::machine::store::records::LockMetadata;
 
 /// The locks that have data or a gate, whether they are held or not.
 #[derive(Debug, Default)]
 pub(in crate::machine) struct Metadata {
     table: NamedTable<LockMetadata>,
-    bytes: PerZone,
+    bytes: ZoneCounts,
 }
 
 tables!(Metadata in metadata: NamedTable<LockMetadata> { LockMetadata in table });
 
 impl Metadata {
-    pub(crate) fn new(hasher: Hasher) -> Self {
-        let (table, bytes) = (NamedTable::new(hasher), PerZone::default());
+    pub(crate) fn new(hasher: NameHasher) -> Self {
+        let (table, bytes) = (NamedTable::new(hasher), ZoneCounts::default());
         Self { table, bytes }
     }
 
@@ -43,7 +43,7 @@ impl Metadata {
     }
 
     /// Builds index and counts, after a snapshot was read.
-    pub(crate) fn rebuild(&mut self) -> Checked {
+    pub(crate) fn rebuild(&mut self) -> AuditResult {
         for (_, data) in self.table.iter() {
             self.bytes.add(data.zone, data.size());
         }
@@ -54,7 +54,7 @@ impl Metadata {
     }
 
     /// Checks index and counts.
-    pub(crate) fn audit(&self) -> Checked {
+    pub(crate) fn audit(&self) -> AuditResult {
         let sizes = self.table.iter().map(|(_, data)| (data.zone, data.size()));
         must(self.bytes.counts(sizes), "zones count what is written")?;
         must(

@@ -5,9 +5,9 @@ use alloc::collections::BTreeMap;
 
 /// A number for each zone. A zone keeps its entry at zero, so that counting allocates nothing.
 #[derive(Debug, Default)]
-pub(super) struct PerZone(BTreeMap<ZoneId, usize>);
+pub(super) struct ZoneCounts(BTreeMap<ZoneId, usize>);
 
-impl PerZone {
+impl ZoneCounts {
     pub(super) fn of(&self, zone: ZoneId) -> usize {
         self.0.get(&zone).copied().unwrap_or(0)
     }

@@ -11,13 +11,13 @@ use crate::base::time::ClusterTime;
 /// a claim with a priority can only overtake claims that came up to a fixed time earlier.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub(in crate::machine) struct QueueKey {
-    rank: Rank,
+    rank: QueueClass,
     came: ClusterTime,
     ticket: TicketId,
 }
 
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-enum Rank {
+enum QueueClass {
     /// It was offered its locks, and its client has not confirmed yet. Ordered by the end of the
     /// offer.
     Offered,
@@ -34,7 +34,7 @@ impl QueueKey {
     /// The turn of a conversion.
     pub(in crate::machine) const fn of_conversion(came: ClusterTime, ticket: TicketId) -> Self {
         Self {
-            rank: Rank::Converts,
+            rank: QueueClass::Converts,
             came,
             ticket,
         }
@@ -46,7 +46,7 @@ impl QueueKey {
     pub(in crate::machine) fn of_claim(came: ClusterTime, priority: u8, ticket: TicketId) -> Self {
         let below = u32::from(PRIORITY_MAX.saturating_sub(priority));
         Self {
-            rank: Rank::Waits,
+            rank: QueueClass::Waits,
             came: came.plus(PRIORITY_STEP * below),
             ticket,
         }
@@ -54,7 +54,7 @@ impl QueueKey {
 
     /// The turn of a claim with the result of [`Self::numbers`].
     pub(in crate::machine) const fn of_numbers(came: ClusterTime, ticket: TicketId) -> Self {
-        let rank = Rank::Waits;
+        let rank = QueueClass::Waits;
         Self { rank, came, ticket }
     }
 
@@ -69,14 +69,14 @@ impl Ticket {
     pub(in crate::machine) fn queue_key(&self) -> QueueKey {
         if self.offered {
             return QueueKey {
-                rank: Rank::Offered,
+                rank: QueueClass::Offered,
                 came: self.deadline,
                 ticket: self.id,
             };
         }
         let queue_key = self.own_queue_key();
         if self.is_passed_over() {
-            let rank = Rank::PassedOver;
+            let rank = QueueClass::PassedOver;
             return QueueKey { rank, ..queue_key };
         }
         queue_key

@@ -9,7 +9,7 @@ use super::records::QueueEntry;
 use crate::base::hash::hash64;
 use crate::collections::table::{Ref, Table};
 
-type Entries = Table<QueueEntry>;
+type EntryTable = Table<QueueEntry>;
 type EntryRef = Ref<QueueEntry>;
 
 /// The links of an entry in the tree of its queue.
@@ -70,13 +70,13 @@ fn weight(at: EntryRef) -> u64 {
 }
 
 /// The number of entries in the tree below `root`.
-pub(in crate::machine) fn count(entries: &Entries, root: Option<EntryRef>) -> u32 {
+pub(in crate::machine) fn count(entries: &EntryTable, root: Option<EntryRef>) -> u32 {
     root.map_or(0, |root| entries.at(root).node.count)
 }
 
 /// The entry with this many entries before it.
 pub(in crate::machine) fn nth(
-    entries: &Entries,
+    entries: &EntryTable,
     root: Option<EntryRef>,
     number: u32,
 ) -> Option<EntryRef> {
@@ -96,7 +96,7 @@ pub(in crate::machine) fn nth(
 }
 
 /// The number of entries before this one.
-pub(in crate::machine) fn rank(entries: &Entries, at: EntryRef) -> u32 {
+pub(in crate::machine) fn rank(entries: &EntryTable, at: EntryRef) -> u32 {
     let mut node = entries.at(at).node;
     let mut before = count(entries, node.before);
     let mut here = at;
@@ -111,7 +111,11 @@ pub(in crate::machine) fn rank(entries: &Entries, at: EntryRef) -> u32 {
 }
 
 /// The next entry on one side.
-pub(in crate::machine) fn beside(entries: &Entries, at: EntryRef, side: Side) -> Option<EntryRef> {
+pub(in crate::machine) fn beside(
+    entries: &EntryTable,
+    at: EntryRef,
+    side: Side,
+) -> Option<EntryRef> {
     let mut node = entries.at(at).node;
     if let Some(below) = node.below(side) {
         let other = side.other();
@@ -132,7 +136,7 @@ pub(in crate::machine) fn beside(entries: &Entries, at: EntryRef, side: Side) ->
 /// The last entry for which `is_before` is true. It must be true for all entries up to some point,
 /// and false after it.
 pub(in crate::machine) fn last(
-    entries: &Entries,
+    entries: &EntryTable,
     root: Option<EntryRef>,
     is_before: impl Fn(&QueueEntry) -> bool,
 ) -> Option<EntryRef> {
@@ -151,7 +155,7 @@ pub(in crate::machine) fn last(
 
 /// Inserts an entry after those for which `is_before` is true. Returns the root.
 pub(in crate::machine) fn insert(
-    entries: &mut Entries,
+    entries: &mut EntryTable,
     root: Option<EntryRef>,
     new: EntryRef,
     is_before: impl Fn(&QueueEntry) -> bool,
@@ -184,7 +188,7 @@ pub(in crate::machine) fn insert(
 
 /// Removes an entry from the tree. Returns the root of the rest.
 pub(in crate::machine) fn remove(
-    entries: &mut Entries,
+    entries: &mut EntryTable,
     root: EntryRef,
     at: EntryRef,
 ) -> Option<EntryRef> {
@@ -212,14 +216,14 @@ pub(in crate::machine) fn remove(
 }
 
 /// The root after a rotation lifted `lifted`, which is the root itself if nothing is above it.
-fn top(entries: &Entries, root: EntryRef, lifted: EntryRef) -> EntryRef {
+fn top(entries: &EntryTable, root: EntryRef, lifted: EntryRef) -> EntryRef {
     match entries.at(lifted).node.above {
         Some(_) => root,
         None => lifted,
     }
 }
 
-fn side_of(entries: &Entries, above: EntryRef, at: EntryRef) -> Side {
+fn side_of(entries: &EntryTable, above: EntryRef, at: EntryRef) -> Side {
     if entries.at(above).node.before == Some(at) {
         Side::Before
     } else {
@@ -228,7 +232,7 @@ fn side_of(entries: &Entries, above: EntryRef, at: EntryRef) -> Side {
 }
 
 /// Links an entry, or nothing, below another one.
-fn hang(entries: &mut Entries, above: EntryRef, side: Side, below: Option<EntryRef>) {
+fn hang(entries: &mut EntryTable, above: EntryRef, side: Side, below: Option<EntryRef>) {
     *entries.at_mut(above).node.below_mut(side) = below;
     if let Some(below) = below {
         entries.at_mut(below).node.above = Some(above);
@@ -236,7 +240,7 @@ fn hang(entries: &mut Entries, above: EntryRef, side: Side, below: Option<EntryR
 }
 
 /// Rotates an entry with its parent. The order of the queue does not change.
-fn lift(entries: &mut Entries, at: EntryRef) {
+fn lift(entries: &mut EntryTable, at: EntryRef) {
     let Some(above) = entries.at(at).node.above else {
         return;
     };
@@ -259,7 +263,7 @@ fn lift(entries: &mut Entries, at: EntryRef) {
 }
 
 /// Whether the sizes, links and priorities below `root` are correct.
-pub(in crate::machine) fn is_sound(entries: &Entries, root: Option<EntryRef>) -> bool {
+pub(in crate::machine) fn is_sound(entries: &EntryTable, root: Option<EntryRef>) -> bool {
     let mut next = nth(entries, root, 0);
     let mut passed = 0;
     while let Some(at) = next {

@@ -1,20 +1,20 @@
 //! Wait queues, and the entries of waiting claims in them.
 
-use super::per_zone::PerZone;
+use super::per_zone::ZoneCounts;
 use super::{Grants, Locks, Tickets};
 use crate::base::ids::ZoneId;
 use crate::collections::table::{Ref, Table};
-use crate::machine::integrity::audit::{Checked, Violation, must};
+use crate::machine::integrity::audit::{AuditResult, Violation, must};
 use crate::machine::limit::hash_of_counted;
-use crate::machine::lock::grant::Wanted;
-use crate::machine::store::holder_counts::Conversions;
+use crate::machine::lock::grant::WantedLock;
+use crate::machine::store::holder_counts::ConversionCounts;
 use crate::machine::store::queue_key::QueueKey;
 use crate::machine::store::queue_tree::{self, Side, TreeLinks};
 use crate::machine::store::records::{Lock, QueueEntry, Ticket, WaitQueue};
 use crate::protocol::key::is_counter;
 use core::iter::successors;
 use core::mem::replace;
-use limit_waiters::AtLimits;
+use limit_waiters::LimitWaiters;
 
 mod limit_waiters;
 
@@ -24,9 +24,9 @@ pub(in crate::machine) struct Queues {
     table: Table<WaitQueue>,
     entries: Table<QueueEntry>,
     /// The number of entries.
-    waiting: PerZone,
+    waiting: ZoneCounts,
     /// The entries at counters, without those of offers.
-    at_limits: AtLimits,
+    at_limits: LimitWaiters,
 }
 
 tables!(Queues in queues: Table<WaitQueue> { WaitQueue in table, QueueEntry in entries });
@@ -113,7 +113,7 @@ impl Queues {
     /// Adds a claim to the queue of a lock. `next` is its entry for the next lock.
     pub(crate) fn insert(
         &mut self,
-        (ticket, wanted): (Ref<Ticket>, Wanted),
+        (ticket, wanted): (Ref<Ticket>, WantedLock),
         next: Option<Ref<QueueEntry>>,
         tickets: &Tickets,
         locks: &mut Locks,
@@ -223,7 +223,7 @@ impl Queues {
         tickets: &mut Tickets,
         locks: &mut Locks,
         grants: &Grants,
-    ) -> Checked {
+    ) -> AuditResult {
         let all = self.entries.iter();
         let all =
             all.map(|(at, entry)| (tickets.at(entry.ticket).id, self.at(entry.queue).lock, at));
@@ -244,7 +244,7 @@ impl Queues {
     }
 
     /// Checks the trees and the counts.
-    pub(crate) fn audit(&self, tickets: &Tickets) -> Checked {
+    pub(crate) fn audit(&self, tickets: &Tickets) -> AuditResult {
         for (_, queue) in self.table.iter() {
             let is_sound = queue_tree::is_sound(&self.entries, queue.entries);
             must(is_sound, "a wait queue counts its entries")?;
@@ -264,7 +264,7 @@ impl WaitQueue {
             lock,
             entries: None,
             offered: 0,
-            conversions: Conversions::default(),
+            conversions: ConversionCounts::default(),
             in_work: false,
         }
     }

@@ -2,11 +2,13 @@
 
 use crate::base::ids::{Fence, ItemId, RequestId, SessionId, TicketId, ZoneId};
 use crate::base::time::ClusterTime;
-use crate::collections::hash_index::Hasher;
+use crate::collections::hash_index::NameHasher;
 use crate::collections::named_table::{NameOrder, NamedRecord};
 use crate::machine::limit::Limit;
-use crate::machine::store::records::{Grant, Lock, LockMetadata, Request, Session, Ticket, User};
-use crate::machine::store::{Channel, Cursor, WorkQueue};
+use crate::machine::store::records::{
+    Grant, KeyedRequest, Lock, LockMetadata, Session, Ticket, User,
+};
+use crate::machine::store::{Channel, RoundRobinCursor, WorkQueue};
 use crate::machine::work_queue::Item;
 
 /// Records that have a text as their name. They never become due.
@@ -18,7 +20,7 @@ macro_rules! named_by_text {
 
             const ORDER: Option<NameOrder<$type>> = $order;
 
-            fn hash(hasher: Hasher, zone: ZoneId, name: &$type) -> u64 {
+            fn hash(hasher: NameHasher, zone: ZoneId, name: &$type) -> u64 {
                 hasher.hash(zone, name.as_ref())
             }
 
@@ -39,7 +41,7 @@ named_by_text! {
     Channel it by [u8]: it.key.as_bytes(), order: None;
     Limit it by str: &it.name, order: Some(|a, b| Limit::sort_bytes(a).cmp(Limit::sort_bytes(b)));
     WorkQueue it by str: &it.name, order: Some(Ord::cmp);
-    Cursor it by str: &it.queue, order: None;
+    RoundRobinCursor it by str: &it.queue, order: None;
 }
 
 /// Records that have a number as their name while `found` is true, and that become `due`.
@@ -52,7 +54,7 @@ macro_rules! named_by_number {
 
             const ORDER: Option<NameOrder<$name>> = $order;
 
-            fn hash(hasher: Hasher, zone: ZoneId, name: &$name) -> u64 {
+            fn hash(hasher: NameHasher, zone: ZoneId, name: &$name) -> u64 {
                 hasher.hash(zone, &name.get().to_le_bytes())
             }
 
@@ -76,11 +78,11 @@ named_by_number! {
     Session it by id: SessionId, found: it.ending.is_none(), due: it.deadline, order: Some(Ord::cmp);
 }
 
-impl NamedRecord for Request {
+impl NamedRecord for KeyedRequest {
     type Name = RequestId;
     type Due = (ClusterTime, ZoneId, RequestId);
 
-    fn hash(hasher: Hasher, zone: ZoneId, name: &RequestId) -> u64 {
+    fn hash(hasher: NameHasher, zone: ZoneId, name: &RequestId) -> u64 {
         hasher.hash(zone, &name.get().to_le_bytes())
     }
 

@@ -5,7 +5,7 @@
 //! `QueueEntry`s. Each of these is also in the ring of its lock or in its wait queue. `store.rs` has
 //! the tables.
 
-use super::holder_counts::{Conversions, HolderCounts, PackedMode};
+use super::holder_counts::{ConversionCounts, HolderCounts, PackedMode};
 use super::queue_tree::TreeLinks;
 use crate::base::ids::{Fence, RequestId, RequestSeq, SessionId, TicketId, Version, ZoneId};
 use crate::base::limits::{GRACE, GRACE_INTERVAL};
@@ -13,10 +13,10 @@ use crate::base::time::ClusterTime;
 use crate::collections::ring::RingLinks;
 use crate::collections::table::Ref;
 use crate::machine::delivery::session_connections::SessionConnections;
-use crate::machine::delivery::waiter_presence::Callers;
+use crate::machine::delivery::waiter_presence::WaiterPresence;
 use crate::protocol::answer::Answer;
-use crate::protocol::command::{CommandId, Life};
-use crate::protocol::lock_set::Parts;
+use crate::protocol::command::{CommandId, Lifetime};
+use crate::protocol::lock_set::LockSet;
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -62,7 +62,7 @@ pub(in crate::machine) struct Grant {
     /// read.
     pub(in crate::machine) holds: Option<Ref<Hold>>,
     /// The client's request key. It is kept as long as the grant lives.
-    pub(in crate::machine) request: Option<Ref<Request>>,
+    pub(in crate::machine) request: Option<Ref<KeyedRequest>>,
     /// How often its session has entered it and not left it again. Zero means that it is not
     /// re-entrant.
     pub(in crate::machine) entered: u16,
@@ -88,9 +88,9 @@ pub(in crate::machine) struct Hold {
 pub(in crate::machine) enum GrantState {
     Held(Expiry),
     /// A static grant that its client can ask for again, with the answers that its client may have.
-    Told(Box<Told>),
+    Told(Box<GrantDelivery>),
     /// An operator revoked it (rule 16).
-    Revoked(Box<Revoked>),
+    Revoked(Box<Revocation>),
     /// It was lost and has no holder. Until then it still excludes the claims that it excluded
     /// before (rule 41).
     Lost {
@@ -124,7 +124,7 @@ pub(in crate::machine) struct Lease {
 
 /// A static grant, and the requests that were answered with it (`delivery/undelivered.rs`).
 #[derive(Clone, Debug)]
-pub(in crate::machine) struct Told {
+pub(in crate::machine) struct GrantDelivery {
     pub(in crate::machine) expiry: Expiry,
     /// The requests whose clients may have got the answer. The number 0 stands for all those of a
     /// server that waited for the grant.
@@ -133,7 +133,7 @@ pub(in crate::machine) struct Told {
 
 /// A grant with an end that no renewal can extend.
 #[derive(Clone, Debug)]
-pub(in crate::machine) struct Revoked {
+pub(in crate::machine) struct Revocation {
     pub(in crate::machine) until: ClusterTime,
     /// The term of a lease or a session.
     pub(in crate::machine) expiry: Expiry,
@@ -148,7 +148,7 @@ pub(in crate::machine) struct WaitQueue {
     /// The number of entries at the front that were offered the lock.
     pub(in crate::machine) offered: u32,
     /// The modes of the waiting conversions, without those that were offered the lock.
-    pub(in crate::machine) conversions: Conversions,
+    pub(in crate::machine) conversions: ConversionCounts,
     /// Whether the queue is in the work list: its first claim can be served, but the entry's budget
     /// was used up.
     pub(in crate::machine) in_work: bool,
@@ -169,7 +169,7 @@ pub(in crate::machine) struct Ticket {
     pub(in crate::machine) offered: bool,
     /// Which servers have its clients, if it has no session or wants a static lock. `None` for
     /// claims from before the log recorded this.
-    pub(in crate::machine) callers: Option<Box<Callers>>,
+    pub(in crate::machine) callers: Option<Box<WaiterPresence>>,
     pub(in crate::machine) requester: Requester,
 }
 
@@ -185,7 +185,7 @@ pub(in crate::machine) enum TicketAction {
 /// What a claim asks for, except its locks.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(in crate::machine) struct GrantOptions {
-    pub(in crate::machine) life: Life,
+    pub(in crate::machine) life: Lifetime,
     pub(in crate::machine) holder: Box<[u8]>,
     pub(in crate::machine) reentrant: bool,
     pub(in crate::machine) delay_ms: u16,
@@ -193,7 +193,7 @@ pub(in crate::machine) struct GrantOptions {
     /// One of its locks is enough. After one was chosen, it no longer waits for the others.
     pub(in crate::machine) any: bool,
     /// The locks that an indirect claim named. Its queue entries are for those that the server found.
-    pub(in crate::machine) asked: Option<Box<Parts>>,
+    pub(in crate::machine) asked: Option<Box<LockSet>>,
     /// The value that the grant writes on its first lock.
     pub(in crate::machine) value: Option<Box<[u8]>>,
     pub(in crate::machine) user: Option<Ref<User>>,
@@ -203,7 +203,7 @@ impl GrantOptions {
     /// A static grant without any option.
     pub(in crate::machine) fn plain() -> Self {
         Self {
-            life: Life::Static,
+            life: Lifetime::Static,
             holder: Box::default(),
             reentrant: false,
             delay_ms: 0,
@@ -233,7 +233,7 @@ pub(in crate::machine) struct QueueEntry {
 #[derive(Clone, Debug)]
 pub(in crate::machine) enum Requester {
     Anonymous,
-    Key(Ref<Request>),
+    Key(Ref<KeyedRequest>),
     Session {
         session: Ref<Session>,
         seq: RequestSeq,
@@ -250,7 +250,7 @@ pub(in crate::machine) struct Session {
     pub(in crate::machine) deadline: ClusterTime,
     pub(in crate::machine) done_through: RequestSeq,
     /// The stored answers by number, all above `done_through`.
-    pub(in crate::machine) answers: Vec<Numbered>,
+    pub(in crate::machine) answers: Vec<NumberedOutcome>,
     /// Unique among the live sessions of its owner in the zone, or empty.
     pub(in crate::machine) identifier: Box<[u8]>,
     /// A hash of the user that opened the session. Zero if its client did not authenticate.
@@ -265,7 +265,7 @@ pub(in crate::machine) struct Session {
     /// Whether its client has several threads. While one of them waits, another can release locks.
     pub(in crate::machine) threads: bool,
     /// Set when the session has ended and what it had is being removed.
-    pub(in crate::machine) ending: Option<Ending>,
+    pub(in crate::machine) ending: Option<SessionEnding>,
     /// How many grants have joined it after they were made. This is no part of the agreed state.
     pub(in crate::machine) late_joins: u64,
     /// When it was opened or last kept alive. This is no part of the agreed state, and unknown after a
@@ -275,7 +275,7 @@ pub(in crate::machine) struct Session {
 
 /// How a session ended.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(in crate::machine) enum Ending {
+pub(in crate::machine) enum SessionEnding {
     Expired,
     Closed,
     Killed,
@@ -283,10 +283,10 @@ pub(in crate::machine) enum Ending {
 
 /// What was decided about a numbered request of a session.
 #[derive(Clone, Debug)]
-pub(in crate::machine) struct Numbered {
+pub(in crate::machine) struct NumberedOutcome {
     pub(in crate::machine) seq: RequestSeq,
     pub(in crate::machine) hash: u64,
-    pub(in crate::machine) outcome: Outcome,
+    pub(in crate::machine) outcome: RequestOutcome,
 }
 
 /// A user with locks in a zone, held or waited for. Other users have no record.
@@ -301,18 +301,18 @@ pub(in crate::machine) struct User {
 
 /// What was decided about a request with a key from its client.
 #[derive(Clone, Debug)]
-pub(in crate::machine) struct Request {
+pub(in crate::machine) struct KeyedRequest {
     pub(in crate::machine) zone: ZoneId,
     pub(in crate::machine) id: RequestId,
     pub(in crate::machine) hash: u64,
-    pub(in crate::machine) outcome: Outcome,
+    pub(in crate::machine) outcome: RequestOutcome,
     /// When the record is removed; never while its grant or ticket lives.
     pub(in crate::machine) forget_at: ClusterTime,
 }
 
 /// What a retry is answered from.
 #[derive(Clone, Debug)]
-pub(in crate::machine) enum Outcome {
+pub(in crate::machine) enum RequestOutcome {
     /// The request is being decided.
     Open,
     /// A grant, which may have ended since.
@@ -340,7 +340,7 @@ pub(in crate::machine) struct Zone {
 
 /// Work that one entry's budget did not cover (rule 42).
 #[derive(Clone, Copy, Debug)]
-pub(in crate::machine) enum Work {
+pub(in crate::machine) enum DeferredTask {
     /// The first claim of the queue can be served.
     Queue(Ref<WaitQueue>),
     /// A session that has ended still has grants or tickets.
@@ -352,14 +352,14 @@ pub(in crate::machine) enum Work {
 /// The minimum for all ttls after a change of leader. What was valid when the new leader started
 /// stays valid at least until `until`. What had expired stays expired.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub(in crate::machine) struct Grace {
+pub(in crate::machine) struct FailoverGrace {
     /// Deadlines up to this time had passed.
     pub(in crate::machine) from: ClusterTime,
     pub(in crate::machine) until: ClusterTime,
     pub(in crate::machine) given: Option<ClusterTime>,
 }
 
-impl Grace {
+impl FailoverGrace {
     /// Returns when a ttl with this deadline ends. A later deadline never ends earlier, so timers
     /// keep their order.
     pub(in crate::machine) fn effective(&self, deadline: ClusterTime) -> ClusterTime {
@@ -432,13 +432,13 @@ impl Grant {
     }
 
     /// How long it lasts, as the client requested.
-    pub(in crate::machine) fn life(&self) -> Life {
+    pub(in crate::machine) fn life(&self) -> Lifetime {
         match self.expiry() {
-            Some(Expiry::Lease(Lease { ttl_ms, .. })) => Life::Lease {
+            Some(Expiry::Lease(Lease { ttl_ms, .. })) => Lifetime::Lease {
                 ttl_ms: u64::from(*ttl_ms),
             },
-            Some(Expiry::Session { .. }) => Life::Session,
-            Some(Expiry::Static { .. }) => Life::Static,
+            Some(Expiry::Session { .. }) => Lifetime::Session,
+            Some(Expiry::Static { .. }) => Lifetime::Static,
             None => panic!("a lost grant has no holder"),
         }
     }
@@ -486,7 +486,7 @@ impl Ticket {
     }
 
     /// The key of the claim's request, if it has one.
-    pub(in crate::machine) const fn request(&self) -> Option<Ref<Request>> {
+    pub(in crate::machine) const fn request(&self) -> Option<Ref<KeyedRequest>> {
         match self.requester {
             Requester::Key(request) => Some(request),
             Requester::Anonymous | Requester::Session { .. } => None,
@@ -519,7 +519,7 @@ impl Ticket {
     }
 
     /// The locks that the claim named, if it is an indirect one.
-    pub(in crate::machine) fn asked(&self) -> Option<&Parts> {
+    pub(in crate::machine) fn asked(&self) -> Option<&LockSet> {
         self.options()?.asked.as_deref()
     }
 

@@ -1,32 +1,32 @@
 //! The outcomes of requests with keys, from which retries are answered.
 
-use super::per_zone::PerZone;
+use super::per_zone::ZoneCounts;
 use crate::base::ids::{RequestId, ZoneId};
 use crate::base::time::ClusterTime;
-use crate::collections::hash_index::Hasher;
+use crate::collections::hash_index::NameHasher;
 use crate::collections::named_table::NamedTable;
 use crate::collections::table::Ref;
-use crate::machine::integrity::audit::{Checked, must};
-use crate::machine::store::records::{Outcome, Request};
+use crate::machine::integrity::audit::{AuditResult, must};
+use crate::machine::store::records::{KeyedRequest, RequestOutcome};
 use alloc::vec::Vec;
 
 /// The requests with keys that are remembered, in all zones.
 #[derive(Debug, Default)]
 pub(in crate::machine) struct Requests {
-    table: NamedTable<Request>,
+    table: NamedTable<KeyedRequest>,
     /// The number of requests that no grant or ticket needs any more.
-    answers: PerZone,
+    answers: ZoneCounts,
 }
 
-tables!(Requests in requests: NamedTable<Request> { Request in table });
+tables!(Requests in requests: NamedTable<KeyedRequest> { KeyedRequest in table });
 
-fn is_final(request: &Request) -> bool {
+fn is_final(request: &KeyedRequest) -> bool {
     request.forget_at < ClusterTime::MAX
 }
 
 impl Requests {
-    pub(crate) fn new(hasher: Hasher) -> Self {
-        let (table, answers) = (NamedTable::new(hasher), PerZone::default());
+    pub(crate) fn new(hasher: NameHasher) -> Self {
+        let (table, answers) = (NamedTable::new(hasher), ZoneCounts::default());
         Self { table, answers }
     }
 
@@ -40,22 +40,22 @@ impl Requests {
     }
 
     /// Remembers a request that is being decided.
-    pub(crate) fn insert(&mut self, zone: ZoneId, id: RequestId, hash: u64) -> Ref<Request> {
-        self.table.insert(Request {
+    pub(crate) fn insert(&mut self, zone: ZoneId, id: RequestId, hash: u64) -> Ref<KeyedRequest> {
+        self.table.insert(KeyedRequest {
             zone,
             id,
             hash,
-            outcome: Outcome::Open,
+            outcome: RequestOutcome::Open,
             forget_at: ClusterTime::MAX,
         })
     }
 
-    pub(crate) fn outcome_mut(&mut self, at: Ref<Request>) -> &mut Outcome {
+    pub(crate) fn outcome_mut(&mut self, at: Ref<KeyedRequest>) -> &mut RequestOutcome {
         &mut self.table.at_mut(at).outcome
     }
 
     /// Sets when a request is forgotten, because no grant or ticket needs it any more.
-    pub(crate) fn keep_until(&mut self, at: Ref<Request>, forget_at: ClusterTime) {
+    pub(crate) fn keep_until(&mut self, at: Ref<KeyedRequest>, forget_at: ClusterTime) {
         let request = self.table.at_mut(at);
         request.forget_at = forget_at;
         self.answers.add(request.zone, 1);
@@ -63,17 +63,17 @@ impl Requests {
     }
 
     /// Forgets a request, because its time is over.
-    pub(crate) fn forget(&mut self, at: Ref<Request>) {
+    pub(crate) fn forget(&mut self, at: Ref<KeyedRequest>) {
         self.answers.subtract(self.table.remove(at).zone, 1);
     }
 
-    fn finals(&self) -> impl Iterator<Item = (Ref<Request>, &Request)> {
+    fn finals(&self) -> impl Iterator<Item = (Ref<KeyedRequest>, &KeyedRequest)> {
         self.table.iter().filter(|(_, request)| is_final(request))
     }
 
     /// Builds index, timers and counts, after a snapshot was read.
-    pub(crate) fn rebuild(&mut self) -> Checked {
-        let finals: Vec<Ref<Request>> = self.finals().map(|(at, _)| at).collect();
+    pub(crate) fn rebuild(&mut self) -> AuditResult {
+        let finals: Vec<Ref<KeyedRequest>> = self.finals().map(|(at, _)| at).collect();
         for at in finals {
             self.keep_until(at, self.table.at(at).forget_at);
         }
@@ -81,7 +81,7 @@ impl Requests {
     }
 
     /// Checks index, timers and counts.
-    pub(crate) fn audit(&self) -> Checked {
+    pub(crate) fn audit(&self) -> AuditResult {
         let zones = self.finals().map(|(_, request)| (request.zone, 1));
         must(
             self.answers.counts(zones),

@@ -1,12 +1,12 @@
 //! Sessions, found by number and by identifier.
 
-use super::per_zone::PerZone;
+use super::per_zone::ZoneCounts;
 use crate::base::ids::{Fence, RequestSeq, ZoneId};
-use crate::collections::hash_index::{Hasher, Index};
+use crate::collections::hash_index::{HashIndex, NameHasher};
 use crate::collections::named_table::NamedTable;
 use crate::collections::table::Ref;
-use crate::machine::integrity::audit::{Checked, Violation, must};
-use crate::machine::store::records::{Ending, Numbered, Session};
+use crate::machine::integrity::audit::{AuditResult, Violation, must};
+use crate::machine::store::records::{NumberedOutcome, Session, SessionEnding};
 use alloc::vec::Vec;
 
 /// The sessions of all zones. One that has ended stays until its grants and tickets are removed,
@@ -14,21 +14,21 @@ use alloc::vec::Vec;
 #[derive(Debug, Default)]
 pub(in crate::machine) struct Sessions {
     table: NamedTable<Session>,
-    identifiers: Index<Session>,
+    identifiers: HashIndex<Session>,
     /// The number of sessions that have not ended.
-    open: PerZone,
+    open: ZoneCounts,
 }
 
 tables!(Sessions in sessions: NamedTable<Session> { Session in table });
 
 /// The hash under which a session is in the index of identifiers. `None` if it is not.
-fn identifier_hash(hasher: Hasher, session: &Session) -> Option<u64> {
+fn identifier_hash(hasher: NameHasher, session: &Session) -> Option<u64> {
     let is_named = session.ending.is_none() && !session.identifier.is_empty();
     is_named.then(|| hasher.hash(session.zone, &session.identifier))
 }
 
 impl Sessions {
-    pub(crate) fn new(hasher: Hasher) -> Self {
+    pub(crate) fn new(hasher: NameHasher) -> Self {
         Self {
             table: NamedTable::new(hasher),
             ..Self::default()
@@ -86,7 +86,7 @@ impl Sessions {
     }
 
     /// The stored answers, by number.
-    pub(crate) fn answers_mut(&mut self, at: Ref<Session>) -> &mut Vec<Numbered> {
+    pub(crate) fn answers_mut(&mut self, at: Ref<Session>) -> &mut Vec<NumberedOutcome> {
         &mut self.table.at_mut(at).answers
     }
 
@@ -96,7 +96,7 @@ impl Sessions {
     }
 
     /// Ends a session. It is not found from then on.
-    pub(crate) fn end(&mut self, at: Ref<Session>, ending: Ending) {
+    pub(crate) fn end(&mut self, at: Ref<Session>, ending: SessionEnding) {
         if let Some(hash) = identifier_hash(self.table.hasher(), self.table.at(at)) {
             self.identifiers.remove(hash, at);
         }
@@ -120,12 +120,12 @@ impl Sessions {
     }
 
     /// Builds indexes, timers and counts, after a snapshot was read.
-    pub(crate) fn rebuild(&mut self) -> Checked {
+    pub(crate) fn rebuild(&mut self) -> AuditResult {
         must(
             self.table.rebuild_index(),
             "a session is found by its number",
         )?;
-        let index = Index::of_table(
+        let index = HashIndex::of_table(
             &self.table,
             |session| identifier_hash(self.table.hasher(), session),
             |a, b| (a.zone, a.owner, &a.identifier) == (b.zone, b.owner, &b.identifier),
@@ -137,7 +137,7 @@ impl Sessions {
     }
 
     /// Checks indexes, timers and counts.
-    pub(crate) fn audit(&self) -> Checked {
+    pub(crate) fn audit(&self) -> AuditResult {
         for (at, session) in self.not_ended() {
             let found = self.namesake((session.zone, session.owner), &session.identifier);
             let is_found = found == Some(at).filter(|_| !session.identifier.is_empty());

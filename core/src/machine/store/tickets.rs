@@ -3,12 +3,12 @@
 use super::Sessions;
 use crate::base::hash::hash64;
 use crate::base::ids::TicketId;
-use crate::collections::hash_index::Index;
+use crate::collections::hash_index::HashIndex;
 use crate::collections::named_table::NamedTable;
 use crate::collections::ring::{self, RingLinks};
 use crate::collections::table::Ref;
-use crate::machine::delivery::waiter_presence::Callers;
-use crate::machine::integrity::audit::{Checked, Violation, must};
+use crate::machine::delivery::waiter_presence::WaiterPresence;
+use crate::machine::integrity::audit::{AuditResult, Violation, must};
 use crate::machine::store::records::{Grant, Requester, Session, Ticket};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -19,7 +19,7 @@ use alloc::vec::Vec;
 pub(in crate::machine) struct Tickets {
     table: NamedTable<Ticket>,
     /// The tickets of conversions, by the grant that they convert.
-    conversions: Index<Ticket>,
+    conversions: HashIndex<Ticket>,
 }
 
 tables!(Tickets in tickets: NamedTable<Ticket> { Ticket in table });
@@ -83,7 +83,7 @@ impl Tickets {
     }
 
     /// The servers that have clients of a claim.
-    pub(crate) fn callers_mut(&mut self, at: Ref<Ticket>) -> &mut Option<Box<Callers>> {
+    pub(crate) fn callers_mut(&mut self, at: Ref<Ticket>) -> &mut Option<Box<WaiterPresence>> {
         &mut self.table.at_mut(at).callers
     }
 
@@ -101,13 +101,13 @@ impl Tickets {
     }
 
     /// Builds indexes, timers and rings, after a snapshot was read.
-    pub(crate) fn rebuild(&mut self, sessions: &mut Sessions) -> Checked {
+    pub(crate) fn rebuild(&mut self, sessions: &mut Sessions) -> AuditResult {
         must(
             self.table.rebuild_index(),
             "a ticket is found by its number",
         )?;
         let hash = |ticket: &Ticket| ticket.converts().map(conversion_hash);
-        let index = Index::of_table(&self.table, hash, |a, b| a.converts() == b.converts());
+        let index = HashIndex::of_table(&self.table, hash, |a, b| a.converts() == b.converts());
         self.conversions = index.ok_or(Violation("a grant is converted once at a time"))?;
         let all = self.table.iter().map(|(at, ticket)| (ticket.id, at));
         let mut all: Vec<(TicketId, Ref<Ticket>)> = all.collect();
@@ -118,7 +118,7 @@ impl Tickets {
     }
 
     /// Checks indexes and timers.
-    pub(crate) fn audit(&self) -> Checked {
+    pub(crate) fn audit(&self) -> AuditResult {
         let all = || self.table.iter();
         let converting = || all().filter_map(|(at, ticket)| Some((at, ticket.converts()?)));
         let are_found = converting().all(|(at, grant)| self.conversion_of(grant) == Some(at));

@@ -1,10 +1,10 @@
 //! The users that hold locks or wait for them, and how many.
 
 use crate::base::ids::ZoneId;
-use crate::collections::hash_index::Hasher;
+use crate::collections::hash_index::NameHasher;
 use crate::collections::named_table::NamedTable;
 use crate::collections::table::Ref;
-use crate::machine::integrity::audit::{Checked, must};
+use crate::machine::integrity::audit::{AuditResult, must};
 use crate::machine::store::records::User;
 use alloc::vec::Vec;
 
@@ -20,7 +20,7 @@ pub(in crate::machine) struct Users {
 tables!(Users in users: NamedTable<User> { User in table });
 
 impl Users {
-    pub(crate) fn new(hasher: Hasher) -> Self {
+    pub(crate) fn new(hasher: NameHasher) -> Self {
         let (table, idle) = (NamedTable::new(hasher), Vec::new());
         Self { table, idle }
     }
@@ -62,7 +62,7 @@ impl Users {
     }
 
     /// Builds index and counts after a snapshot was read, from the users of all claims.
-    pub(crate) fn rebuild(&mut self, claims: Vec<(Option<Ref<User>>, usize)>) -> Checked {
+    pub(crate) fn rebuild(&mut self, claims: Vec<(Option<Ref<User>>, usize)>) -> AuditResult {
         claims
             .into_iter()
             .for_each(|(user, locks)| self.count(user, locks));

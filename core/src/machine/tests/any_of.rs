@@ -27,8 +27,8 @@ fn the_first_that_is_free_from_where_it_begins() {
     let names = ["a", "b", "c"].map(|name| (name, Exclusive));
     for (from, expected) in [(0, "a"), (1, "c"), (2, "c"), (3, "a"), (5, "c"), (255, "a")] {
         let mut world = World::new();
-        world.granted(Client::None, lease("b"));
-        let grant = world.granted(Client::None, any(&names, from, 0));
+        world.granted(RetryIdentity::None, lease("b"));
+        let grant = world.granted(RetryIdentity::None, any(&names, from, 0));
         assert_eq!(got(&grant), expected, "from {from}");
     }
 }
@@ -36,9 +36,9 @@ fn the_first_that_is_free_from_where_it_begins() {
 #[test]
 fn nothing_free_is_a_refusal_that_names_the_holders() {
     let mut world = World::new();
-    let one = world.granted(Client::None, lease("a")).fence;
-    let two = world.granted(Client::None, lease("b")).fence;
-    let Answer::Refused(Refusal::Held { by }) = world.ask(Client::None, both(0)) else {
+    let one = world.granted(RetryIdentity::None, lease("a")).fence;
+    let two = world.granted(RetryIdentity::None, lease("b")).fence;
+    let Answer::Refused(Refusal::Held { by }) = world.ask(RetryIdentity::None, both(0)) else {
         panic!("it is refused");
     };
     let fences: Vec<Fence> = by.iter().map(|blocker| blocker.fence).collect();
@@ -50,20 +50,20 @@ fn nothing_free_is_a_refusal_that_names_the_holders() {
 fn a_claim_for_any_lock_gets_the_first_that_is_free() {
     let mut world = World::new();
     let session = world.session(60_000, "");
-    let fence = world.granted(Client::None, lease("a")).fence;
-    let other = world.granted(Client::None, lease("b")).fence;
+    let fence = world.granted(RetryIdentity::None, lease("a")).fence;
+    let other = world.granted(RetryIdentity::None, lease("b")).fence;
     let (carol, position) = world.queued(numbered(session, 1, 0), both(WAIT_MS));
     assert_eq!(position, 1);
     let (dan, position) = world.queued(key(1), acquire("b", Exclusive, LEASE, WAIT_MS));
     assert_eq!(position, 2, "the claim came later");
-    let (_, events) = world.told(Client::None, release("a", fence));
+    let (_, events) = world.told(RetryIdentity::None, release("a", fence));
     let ended = ends(&events);
     let [(ticket, Answer::Granted(grant))] = &*ended else {
         panic!("{events:?}");
     };
     assert_eq!((*ticket, &*got(grant)), (carol, "a"));
     assert_eq!(world.inspect("b").waiters[0].ticket, dan);
-    let (_, events) = world.told(Client::None, release("b", other));
+    let (_, events) = world.told(RetryIdentity::None, release("b", other));
     assert!(events.contains(&Event::Offered { ticket: dan }));
 }
 
@@ -72,16 +72,18 @@ fn a_claim_for_any_lock_gets_the_first_that_is_free() {
 #[test]
 fn one_lock_is_offered_and_the_others_go_on() {
     let mut world = World::new();
-    let fence = world.granted(Client::None, lease("a")).fence;
-    let other = world.granted(Client::None, lease("b")).fence;
+    let fence = world.granted(RetryIdentity::None, lease("a")).fence;
+    let other = world.granted(RetryIdentity::None, lease("b")).fence;
     let (ticket, _) = world.queued(key(1), both(WAIT_MS));
-    world.told(Client::None, release("b", other));
-    let (_, events) = world.told(Client::None, release("a", fence));
+    world.told(RetryIdentity::None, release("b", other));
+    let (_, events) = world.told(RetryIdentity::None, release("a", fence));
     assert_eq!(events, [], "the claim waits for no other lock");
-    world.granted(Client::None, lease("a"));
-    let refused = world.ask(Client::None, lease("b"));
+    world.granted(RetryIdentity::None, lease("a"));
+    let refused = world.ask(RetryIdentity::None, lease("b"));
     assert_eq!(refused, Answer::Refused(Refusal::Held { by: vec![] }));
-    let confirmed = world.told(Client::None, Operation::Confirm { ticket }).0;
+    let confirmed = world
+        .told(RetryIdentity::None, Operation::Confirm { ticket })
+        .0;
     let Answer::Granted(grant) = confirmed else {
         panic!("{confirmed:?}");
     };
@@ -92,7 +94,7 @@ fn one_lock_is_offered_and_the_others_go_on() {
 fn the_shortest_queue_gives_the_position() {
     let mut world = World::new();
     for name in ["a", "b"] {
-        world.granted(Client::None, lease(name));
+        world.granted(RetryIdentity::None, lease(name));
     }
     for id in 1..4 {
         world.queued(key(id), acquire("a", Exclusive, LEASE, WAIT_MS));
@@ -104,12 +106,12 @@ fn the_shortest_queue_gives_the_position() {
 #[test]
 fn a_claim_for_any_lock_gets_the_one_that_is_transferred_to_it() {
     let mut world = World::new();
-    world.granted(Client::None, lease("a"));
-    let fence = world.granted(Client::None, lease("b")).fence;
+    world.granted(RetryIdentity::None, lease("a"));
+    let fence = world.granted(RetryIdentity::None, lease("b")).fence;
     world.queued(key(1), acquire("b", Exclusive, LEASE, WAIT_MS));
     let session = world.session(60_000, "");
     let (to, _) = world.queued(numbered(session, 1, 0), both(WAIT_MS));
-    let (_, events) = world.told(Client::None, transfer("b", fence, to));
+    let (_, events) = world.told(RetryIdentity::None, transfer("b", fence, to));
     let ended = ends(&events);
     let [(ticket, Answer::Granted(grant))] = &*ended else {
         panic!("{events:?}");
@@ -124,10 +126,10 @@ fn a_claim_for_any_lock_closes_no_cycle() {
     let mut world = World::new();
     let one = world.session_of(60_000, "", false);
     let two = world.session_of(60_000, "", false);
-    let held = |name, wait_ms| acquire(name, Exclusive, Life::Session, wait_ms);
+    let held = |name, wait_ms| acquire(name, Exclusive, Lifetime::Session, wait_ms);
     world.granted(numbered(one, 1, 0), held("a", 0));
     world.granted(numbered(two, 1, 0), held("b", 0));
-    world.granted(Client::None, lease("c"));
+    world.granted(RetryIdentity::None, lease("c"));
     let names = [("b", Exclusive), ("c", Exclusive)];
     world.queued(numbered(one, 2, 0), any(&names, 0, WAIT_MS));
     world.queued(numbered(two, 2, 0), held("a", WAIT_MS));
@@ -155,16 +157,16 @@ fn one_that_is_free_is_had_though_the_entry_leaves_work_to_the_next() {
         };
         let mut world = World::at(level, limits);
         let session = world.session(100_000, "");
-        let fence = world.granted(Client::None, lease("a")).fence;
-        world.granted(Client::None, lease("b"));
+        let fence = world.granted(RetryIdentity::None, lease("a")).fence;
+        world.granted(RetryIdentity::None, lease("b"));
         let modes = [ConcurrentRead, ConcurrentRead, ConcurrentRead, Shared];
         for (seq, mode) in (1..).zip(modes) {
             let waits = acquire("a", mode, LEASE, WAIT_MS);
             world.queued(numbered(session, seq, 0), waits);
         }
-        world.told(Client::None, release("a", fence));
+        world.told(RetryIdentity::None, release("a", fence));
         let names = [("a", ConcurrentWrite), ("b", ConcurrentWrite)];
-        let (answer, _) = world.told(Client::None, urgent(9, any(&names, 0, 0)));
+        let (answer, _) = world.told(RetryIdentity::None, urgent(9, any(&names, 0, 0)));
         let is_granted = matches!(answer, Answer::Granted(_));
         assert_eq!(is_granted, level > Level::FIRST, "{answer:?}");
     }

@@ -12,13 +12,13 @@ const MANY: u64 = 8 * EXPIRY_BATCH_MAX as u64;
 type Backlog = fn(&mut World);
 
 fn leases_end(world: &mut World) {
-    let leases = (0..MANY).map(|nth| (Client::None, lease(&format!("many/{nth}"))));
+    let leases = (0..MANY).map(|nth| (RetryIdentity::None, lease(&format!("many/{nth}"))));
     world.batch(&leases.collect::<Vec<_>>());
 }
 
 fn session_with(
     world: &mut World,
-    life: Life,
+    life: Lifetime,
     name: fn(u64) -> alloc::string::String,
 ) -> SessionId {
     let session = world.session(600_000, "");
@@ -31,23 +31,23 @@ fn session_with(
 }
 
 fn session_closes(world: &mut World) {
-    let session = session_with(world, Life::Session, |nth| format!("many/{nth}"));
-    world.told(Client::None, Operation::CloseSession { session });
+    let session = session_with(world, Lifetime::Session, |nth| format!("many/{nth}"));
+    world.told(RetryIdentity::None, Operation::CloseSession { session });
 }
 
 fn crowd_is_served(world: &mut World) {
-    let held = world.granted(Client::None, lease("crowd")).fence;
-    session_with(world, Life::Session, |_| "crowd".into());
-    world.told(Client::None, release("crowd", held));
+    let held = world.granted(RetryIdentity::None, lease("crowd")).fence;
+    session_with(world, Lifetime::Session, |_| "crowd".into());
+    world.told(RetryIdentity::None, release("crowd", held));
 }
 
 /// A lease in this zone that ends after 10.001 s, and the ticket that waits for it.
 fn lease_with_waiter(world: &mut World, zone: u32) -> TicketId {
     world.zone = zone;
-    let life = Life::Lease { ttl_ms: 10_001 };
-    world.granted(Client::None, acquire("quiet", Exclusive, life, 0));
+    let life = Lifetime::Lease { ttl_ms: 10_001 };
+    world.granted(RetryIdentity::None, acquire("quiet", Exclusive, life, 0));
     let waits = acquire("quiet", Exclusive, LEASE, 600_000);
-    world.queued(Client::None, waits).0
+    world.queued(RetryIdentity::None, waits).0
 }
 
 /// In which entry after its end a lease of `zone` passes on, beside a backlog in zone 1.
@@ -92,7 +92,7 @@ fn expiry_keeps_up_with_the_commands_of_an_entry() {
     world.pass(10_001);
     for (commands, ended) in [(10, keys_before(10)), (256, EXPIRY_BATCH_MAX)] {
         let before = world.machine.grants_len();
-        let claim = |nth| (Client::None, lease(&format!("new/{commands}/{nth}")));
+        let claim = |nth| (RetryIdentity::None, lease(&format!("new/{commands}/{nth}")));
         world.batch(&(0..commands).map(claim).collect::<Vec<_>>());
         assert_eq!(world.machine.grants_len(), before + commands - ended);
     }
@@ -106,7 +106,7 @@ fn zones_take_turns_if_they_are_more_than_the_budget() {
     });
     for zone in 0..16 {
         world.zone = zone;
-        let leases = (0..16).map(|nth| (Client::None, lease(&format!("{nth}"))));
+        let leases = (0..16).map(|nth| (RetryIdentity::None, lease(&format!("{nth}"))));
         world.batch(&leases.collect::<Vec<_>>());
     }
     world.ms += 10_000;
@@ -136,14 +136,14 @@ fn a_deferred_claim_takes_nothing_from_the_share_of_another_zone() {
 #[test]
 fn a_backlog_does_not_defer_what_a_command_of_another_zone_causes() {
     let mut world = World::new();
-    let held = world.granted(Client::None, lease("a")).fence;
+    let held = world.granted(RetryIdentity::None, lease("a")).fence;
     for _ in 0..3 {
-        world.queued(Client::None, acquire("a", Shared, LEASE, 60_000));
+        world.queued(RetryIdentity::None, acquire("a", Shared, LEASE, 60_000));
     }
     world.zone = 1;
     session_closes(&mut world);
     world.zone = 0;
-    let (_, events) = world.told(Client::None, release("a", held));
+    let (_, events) = world.told(RetryIdentity::None, release("a", held));
     let offers = events.iter();
     let offers = offers.filter(|event| matches!(event, Event::Offered { .. }));
     assert_eq!(offers.count(), 3);
@@ -155,7 +155,7 @@ fn a_full_zone_says_so_while_another_one_is_behind() {
     world.zone = 1;
     session_closes(&mut world);
     world.zone = 0;
-    world.granted(Client::None, lease("a"));
+    world.granted(RetryIdentity::None, lease("a"));
     world.machine.limits.sessions = 0;
     let open = Operation::OpenSession {
         ttl_ms: 1000,
@@ -163,7 +163,7 @@ fn a_full_zone_says_so_while_another_one_is_behind() {
         threads: true,
         grace_ms: None,
     };
-    let answer = world.ask(Client::None, open);
+    let answer = world.ask(RetryIdentity::None, open);
     assert!(matches!(answer, Answer::Refused(Refusal::Quota { .. })));
 }
 
@@ -177,7 +177,9 @@ fn left_over_work_goes_to_its_zone_when_the_level_rises() {
     let level = Level::SENDER_TIME.get();
     world
         .machine
-        .on_notice(&log_codec::encode_notice(log_codec::Notice::Rise { level }));
+        .on_notice(&log_codec::encode_notice(log_codec::LevelNotice::Rise {
+            level,
+        }));
     assert_eq!(zones(&world), [ZoneId::new(1)]);
 }
 

@@ -4,17 +4,17 @@ use super::convert::convert;
 use super::*;
 use crate::base::ids::{ChangeId, ClusterId};
 use crate::config::{
-    Access, Change, ChangeConflict, ConfigVersion, Enforcement, Member, Policy, Quota, Shared,
+    Access, Change, ChangeConflict, ConfigVersion, Enforcement, Member, Policy, Quota, SharedConfig,
 };
 use crate::protocol::answer;
 use crate::protocol::command::Configure;
 
-fn genesis() -> Shared {
+fn genesis() -> SharedConfig {
     let member = |node| Member {
         node: NodeId::new(node),
         ..Member::default()
     };
-    Shared::genesis(ClusterId([7; 16]), [1, 2, 3].map(member).into()).unwrap()
+    SharedConfig::genesis(ClusterId([7; 16]), [1, 2, 3].map(member).into()).unwrap()
 }
 
 pub(super) fn world() -> World {
@@ -47,7 +47,7 @@ fn quota(name: &str, quota: Quota) -> Change {
 
 pub(super) fn configured(world: &mut World, change: Change) -> ConfigVersion {
     let expect = world.machine.shared().mark();
-    match world.ask(Client::None, configure(expect, change)) {
+    match world.ask(RetryIdentity::None, configure(expect, change)) {
         Answer::Configured { mark } => mark,
         other => panic!("{other:?}"),
     }
@@ -71,7 +71,7 @@ fn a_change_based_on_an_old_version_is_refused_with_the_current_one() {
     let mut world = world();
     let seen = world.machine.shared().mark();
     let now = configured(&mut world, policy(2));
-    let late = world.ask(Client::None, configure(seen, policy(3)));
+    let late = world.ask(RetryIdentity::None, configure(seen, policy(3)));
     assert_eq!(late, Answer::Refused(Refusal::ConfigMoved { now }));
     assert_eq!(world.machine.shared().policy().members_min, 2);
 }
@@ -84,7 +84,7 @@ fn of_two_in_one_entry_the_first_wins() {
         change: ChangeId::new(world.machine.applied().next().get()),
         hash: 0,
     };
-    let none = Client::None;
+    let none = RetryIdentity::None;
     let events = world.batch(&[
         (none, configure(seen, policy(1))),
         (none, configure(seen, policy(2))),
@@ -106,7 +106,7 @@ fn of_two_in_one_entry_the_first_wins() {
 fn what_makes_no_sense_changes_nothing() {
     let mut world = world();
     let before = world.machine.shared().clone();
-    let answer = world.ask(Client::None, configure(before.mark(), policy(4)));
+    let answer = world.ask(RetryIdentity::None, configure(before.mark(), policy(4)));
     let why = ChangeConflict::MembersMin;
     assert_eq!(answer, Answer::Refused(Refusal::ConfigUnfit { why }));
     assert_eq!(*world.machine.shared(), before);
@@ -116,15 +116,21 @@ fn what_makes_no_sense_changes_nothing() {
 fn a_retry_is_told_what_the_first_try_made() {
     let mut world = world();
     let seen = world.machine.shared().mark();
-    let first = world.ask(Client::None, configure(seen, policy(2)));
+    let first = world.ask(RetryIdentity::None, configure(seen, policy(2)));
     let now = configured(&mut world, policy(1));
-    assert_eq!(world.ask(Client::None, configure(seen, policy(2))), first);
+    assert_eq!(
+        world.ask(RetryIdentity::None, configure(seen, policy(2))),
+        first
+    );
     assert_eq!(world.machine.shared().policy().members_min, 1);
     let moved = Answer::Refused(Refusal::ConfigMoved { now });
-    let other = world.ask(Client::None, configure(seen, policy(3)));
+    let other = world.ask(RetryIdentity::None, configure(seen, policy(3)));
     assert_eq!(other, moved, "another change is no retry");
     // A client that knows the change in between, and asks for the same again, wants a new change.
-    assert_ne!(world.ask(Client::None, configure(now, policy(2))), first);
+    assert_ne!(
+        world.ask(RetryIdentity::None, configure(now, policy(2))),
+        first
+    );
 }
 
 /// A late copy of a change that was made gets its answer. A late change that was not made is
@@ -139,9 +145,9 @@ fn a_change_that_comes_late_is_not_made() {
         until: ClusterTime::ZERO,
         ..Validity::ALWAYS
     };
-    let again = world.valid(late, Client::None, configure(seen, policy(2)));
+    let again = world.valid(late, RetryIdentity::None, configure(seen, policy(2)));
     assert_eq!(again, Answer::Configured { mark: first });
-    let next = world.valid(late, Client::None, configure(first, policy(1)));
+    let next = world.valid(late, RetryIdentity::None, configure(first, policy(1)));
     assert_eq!(next, Answer::Refused(Refusal::Outdated));
     assert_eq!(world.machine.shared().mark(), first);
 }
@@ -152,7 +158,7 @@ fn another_ones_equal_change_is_not_this_ones() {
     let seen = world.machine.shared().mark();
     let now = configured(&mut world, policy(2));
     world.principal = "eve";
-    let answer = world.ask(Client::None, configure(seen, policy(2)));
+    let answer = world.ask(RetryIdentity::None, configure(seen, policy(2)));
     assert_eq!(answer, Answer::Refused(Refusal::ConfigMoved { now }));
 }
 
@@ -164,7 +170,7 @@ fn what_followed_a_forgotten_change_is_not_known_any_more() {
         configured(&mut world, policy(2));
     }
     let now = world.machine.shared().mark();
-    let answer = world.ask(Client::None, configure(seen, policy(2)));
+    let answer = world.ask(RetryIdentity::None, configure(seen, policy(2)));
     assert_eq!(answer, Answer::Refused(Refusal::ConfigMoved { now }));
 }
 
@@ -178,12 +184,12 @@ fn a_change_needs_no_room_among_the_locks() {
     let limits = world.machine.limits;
     world.machine = Machine::with_limits(limits).in_cluster(genesis());
     let seen = world.machine.shared().mark();
-    let key = Client::Key(RequestId::new(7));
+    let key = RetryIdentity::Key(RequestId::new(7));
     let mark = match world.ask(key, configure(seen, policy(2))) {
         Answer::Configured { mark } => mark,
         other => panic!("{other:?}"),
     };
-    let gone = Client::Session {
+    let gone = RetryIdentity::Session {
         id: SessionId::new(77),
         seq: RequestSeq::new(1),
         done_through: RequestSeq::new(0),
@@ -202,12 +208,12 @@ fn a_zone_has_no_more_than_its_quota() {
     };
     configured(&mut world, quota("small", few));
     world.zone = 1;
-    world.granted(Client::None, lease("a"));
-    let wait = || acquire("a", Exclusive, Life::Lease { ttl_ms: 1000 }, 1000);
-    world.queued(Client::None, wait());
+    world.granted(RetryIdentity::None, lease("a"));
+    let wait = || acquire("a", Exclusive, Lifetime::Lease { ttl_ms: 1000 }, 1000);
+    world.queued(RetryIdentity::None, wait());
     let full = |what| Answer::Refused(Refusal::Quota { what });
     assert_eq!(
-        world.ask(Client::None, lease("b")),
+        world.ask(RetryIdentity::None, lease("b")),
         full(answer::Table::Locks)
     );
     world.session(9000, "");
@@ -217,10 +223,13 @@ fn a_zone_has_no_more_than_its_quota() {
         threads: false,
         grace_ms: None,
     };
-    assert_eq!(world.ask(Client::None, open), full(answer::Table::Sessions));
+    assert_eq!(
+        world.ask(RetryIdentity::None, open),
+        full(answer::Table::Sessions)
+    );
     // Other zones keep their limits.
     world.zone = 0;
-    world.granted(Client::None, lease("b"));
+    world.granted(RetryIdentity::None, lease("b"));
     configured(
         &mut world,
         quota(
@@ -233,10 +242,10 @@ fn a_zone_has_no_more_than_its_quota() {
     );
     world.zone = 1;
     assert_eq!(
-        world.ask(Client::None, wait()),
+        world.ask(RetryIdentity::None, wait()),
         full(answer::Table::Tickets)
     );
-    world.granted(Client::None, lease("b"));
+    world.granted(RetryIdentity::None, lease("b"));
 }
 
 fn closed(world: &mut World, access: Access) {
@@ -248,21 +257,21 @@ fn closed(world: &mut World, access: Access) {
 fn a_draining_zone_begins_nothing_new_and_serves_its_waiters() {
     let mut world = world();
     let session = world.session(60_000, "");
-    let claim = reentrant(acquire("a", Exclusive, Life::Session, 0));
+    let claim = reentrant(acquire("a", Exclusive, Lifetime::Session, 0));
     let fence = world.granted(numbered(session, 1, 0), claim.clone()).fence;
-    let waits = || acquire("a", Exclusive, Life::Lease { ttl_ms: 60_000 }, 50_000);
-    let (ticket, _) = world.queued(Client::None, waits());
+    let waits = || acquire("a", Exclusive, Lifetime::Lease { ttl_ms: 60_000 }, 50_000);
+    let (ticket, _) = world.queued(RetryIdentity::None, waits());
     closed(&mut world, Access::Draining);
     let refused = Answer::Refused(Refusal::ZoneClosed);
-    assert_eq!(world.ask(Client::None, lease("free")), refused);
-    assert_eq!(world.ask(Client::None, waits()), refused);
+    assert_eq!(world.ask(RetryIdentity::None, lease("free")), refused);
+    assert_eq!(world.ask(RetryIdentity::None, waits()), refused);
     let open = Operation::OpenSession {
         ttl_ms: 9000,
         identifier: Bytes::new(),
         threads: false,
         grace_ms: None,
     };
-    assert_eq!(world.ask(Client::None, open), refused);
+    assert_eq!(world.ask(RetryIdentity::None, open), refused);
     // Sessions keep what they hold, and may enter it again.
     let entered = world.granted(numbered(session, 2, 1), claim);
     assert_eq!((entered.fence, entered.entered), (fence, 2));
@@ -270,24 +279,24 @@ fn a_draining_zone_begins_nothing_new_and_serves_its_waiters() {
     let (_, events) = world.told(numbered(session, 4, 3), release("a", fence));
     assert_eq!(events, [Event::Offered { ticket }]);
     closed(&mut world, Access::Open);
-    world.granted(Client::None, lease("free"));
+    world.granted(RetryIdentity::None, lease("free"));
 }
 
 #[test]
 fn a_frozen_zone_grants_nothing() {
     let mut world = world();
     let fence = world
-        .granted(Client::None, acquire("a", Shared, LEASE, 0))
+        .granted(RetryIdentity::None, acquire("a", Shared, LEASE, 0))
         .fence;
     let (ticket, _) = world.queued(key(1), acquire("a", Exclusive, LEASE, 50_000));
     closed(&mut world, Access::Frozen);
     let refused = Answer::Refused(Refusal::ZoneClosed);
     let more = convert(fence, &[("a", Exclusive)], 0);
-    assert_eq!(world.ask(Client::None, more), refused);
-    let handed = world.ask(Client::None, transfer("a", fence, ticket));
+    assert_eq!(world.ask(RetryIdentity::None, more), refused);
+    let handed = world.ask(RetryIdentity::None, transfer("a", fence, ticket));
     assert_eq!(handed, refused);
-    world.ask(Client::None, renew("a", fence, None));
-    let (_, events) = world.told(Client::None, release("a", fence));
+    world.ask(RetryIdentity::None, renew("a", fence, None));
+    let (_, events) = world.told(RetryIdentity::None, release("a", fence));
     assert_eq!(ends(&events), [(ticket, refused)]);
 }
 
@@ -306,12 +315,12 @@ fn two_configurations_have_two_digests() {
 #[test]
 fn a_snapshot_holds_the_configuration_and_what_was_answered() {
     let mut world = world();
-    let none = Client::None;
+    let none = RetryIdentity::None;
     let seen = world.machine.shared().mark();
     let made = world.ask(none, configure(seen, policy(2)));
     let late = world.ask(none, configure(seen, policy(3)));
     let now = world.machine.shared().mark();
-    let written = snapshots::Written::of(&mut world.machine);
+    let written = snapshots::WrittenSnapshot::of(&mut world.machine);
     let restored = written.restored(Limits::default(), 7);
     let full = world.machine.state_hash();
     world.machine = restored.unwrap();
@@ -332,7 +341,7 @@ fn users_wait_until_all_servers_know_them() {
         world.machine.level = level;
         let seen = world.machine.shared().mark();
         let warn = Change::Enforce(Enforcement::Warn);
-        let answer = world.ask(Client::None, configure(seen, warn));
+        let answer = world.ask(RetryIdentity::None, configure(seen, warn));
         match answer {
             Answer::Configured { .. } => assert!(is_made),
             Answer::Refused(Refusal::Invalid { .. }) => assert!(!is_made),
@@ -349,17 +358,17 @@ fn claims_whose_server_left_the_cluster_end() {
     for was_offered in [false, true] {
         let mut world = world();
         world.start(Fence::new(1 << 20));
-        let shared = |ttl_ms| acquire("a", Shared, Life::Lease { ttl_ms }, 600_000);
-        let held = world.granted(Client::None, shared(600_000)).fence;
+        let shared = |ttl_ms| acquire("a", Shared, Lifetime::Lease { ttl_ms }, 600_000);
+        let held = world.granted(RetryIdentity::None, shared(600_000)).fence;
         world.node = 3;
         let wait = || acquire("a", Exclusive, LEASE, 600_000);
         let (named, _) = world.queued(key(1), wait());
-        let (nameless, _) = world.queued(Client::None, wait());
+        let (nameless, _) = world.queued(RetryIdentity::None, wait());
         world.node = 1;
         if was_offered {
-            world.told(Client::None, release("a", held));
+            world.told(RetryIdentity::None, release("a", held));
             world.pass(limits::ANSWER_MS);
-            world.granted(Client::None, shared(600_000));
+            world.granted(RetryIdentity::None, shared(600_000));
         }
         let node = NodeId::new(3);
         configured(&mut world, Change::Remove { node });
@@ -373,7 +382,7 @@ fn claims_whose_server_left_the_cluster_end() {
         let events = world.entry(EntryKind::Stop, &[next.unwrap().encode()]);
         let cancelled = Answer::Refused(Refusal::Cancelled);
         assert_eq!(ends(&events), [(nameless, cancelled.clone())]);
-        world.granted(Client::None, shared(600_000));
+        world.granted(RetryIdentity::None, shared(600_000));
         let kept = u64::try_from(limits::POSITION_KEPT.as_millis()).unwrap();
         assert_eq!(world.pass(kept - 1), []);
         assert_eq!(ends(&world.pass(1)), [(named, cancelled)]);
@@ -390,6 +399,6 @@ fn a_change_that_older_rights_allowed_is_not_made() {
         checked,
         ..Validity::ALWAYS
     };
-    let answer = world.valid(validity, Client::None, configure(guessed, policy(2)));
+    let answer = world.valid(validity, RetryIdentity::None, configure(guessed, policy(2)));
     assert_eq!(answer, Answer::Refused(Refusal::Outdated));
 }

@@ -9,11 +9,14 @@ fn the_most_contended_locks_come_first_with_their_holders() {
     for (lock, waiting) in [("a", 1), ("b", 0), ("c", 3), ("d", 2)] {
         let holder = Operation::Acquire(Acquire {
             holder: Bytes::from(format!("{lock}'s")),
-            ..Acquire::of(Parts::one(path(lock), Exclusive), Life::Static)
+            ..Acquire::of(LockSet::one(path(lock), Exclusive), Lifetime::Static)
         });
-        world.granted(Client::None, holder);
+        world.granted(RetryIdentity::None, holder);
         for _ in 0..waiting {
-            world.queued(Client::None, acquire(lock, Exclusive, Life::Static, 60_000));
+            world.queued(
+                RetryIdentity::None,
+                acquire(lock, Exclusive, Lifetime::Static, 60_000),
+            );
         }
     }
     let longest = |count| {
@@ -29,10 +32,13 @@ fn the_most_contended_locks_come_first_with_their_holders() {
 #[test]
 fn during_a_lock_delay_the_former_holder_is_the_blocker() {
     let mut world = World::new();
-    let holder = delayed(30_000, acquire("a", Exclusive, Life::Static, 0));
-    let fence = world.granted(Client::None, holder).fence;
-    world.queued(Client::None, acquire("a", Exclusive, Life::Static, 60_000));
-    drop(world.told(Client::None, force("a", fence)));
+    let holder = delayed(30_000, acquire("a", Exclusive, Lifetime::Static, 0));
+    let fence = world.granted(RetryIdentity::None, holder).fence;
+    world.queued(
+        RetryIdentity::None,
+        acquire("a", Exclusive, Lifetime::Static, 60_000),
+    );
+    drop(world.told(RetryIdentity::None, force("a", fence)));
     let contended = world.machine.most_contended(1);
     assert_eq!(contended[0].holder, "h");
     assert_eq!(world.machine.noted(), 3, "granted, waits, forced");

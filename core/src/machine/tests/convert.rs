@@ -33,7 +33,7 @@ fn wait_to(fence: Fence, mode: Mode) -> Operation {
 }
 
 fn granted(world: &mut World, mode: Mode) -> Fence {
-    world.granted(Client::None, take("a", mode)).fence
+    world.granted(RetryIdentity::None, take("a", mode)).fence
 }
 
 fn modes(world: &World) -> Vec<(Mode, Fence)> {
@@ -60,7 +60,7 @@ fn less_is_had_at_once_under_the_same_fence() {
     let mut world = World::new();
     let fence = granted(&mut world, Exclusive);
     for mode in [ProtectedWrite, Shared, ConcurrentRead, Null, Null] {
-        let answer = world.ask(Client::None, to(fence, mode));
+        let answer = world.ask(RetryIdentity::None, to(fence, mode));
         assert_eq!(answer, Answer::Converted { fence });
         assert_eq!(modes(&world), [(mode, fence)]);
     }
@@ -71,8 +71,8 @@ fn less_is_had_at_once_under_the_same_fence() {
 fn a_waiter_that_fits_after_a_downgrade_is_served() {
     let mut world = World::new();
     let fence = granted(&mut world, Exclusive);
-    let (ticket, _) = world.queued(Client::None, wait("a", Shared));
-    let (answer, events) = world.told(Client::None, to(fence, Shared));
+    let (ticket, _) = world.queued(RetryIdentity::None, wait("a", Shared));
+    let (answer, events) = world.told(RetryIdentity::None, to(fence, Shared));
     assert_eq!(answer, Answer::Converted { fence });
     assert_eq!(events, [Event::Offered { ticket }]);
 }
@@ -92,11 +92,12 @@ fn more_is_a_new_grant_for_what_is_left_of_its_life() {
     assert_eq!(new, expected);
     assert_eq!(modes(&world), [(Exclusive, new.fence)]);
     // The old fence and its token are no longer valid.
-    let answer = world.ask(Client::None, renew("a", old.fence, None));
+    let answer = world.ask(RetryIdentity::None, renew("a", old.fence, None));
     assert_eq!(refused(answer), Refusal::NotHeld);
     let retried = world.ask(key(1), take("a", Shared));
     assert_eq!(refused(retried), Refusal::Over);
-    let Answer::Released { already: true, .. } = world.ask(Client::None, release("a", old.fence))
+    let Answer::Released { already: true, .. } =
+        world.ask(RetryIdentity::None, release("a", old.fence))
     else {
         panic!("the old grant has ended")
     };
@@ -128,14 +129,14 @@ fn an_upgrade_goes_before_waiters_that_hold_nothing() {
     assert_eq!(retried, queued);
     // Meanwhile the holder keeps its grant, and no new claim is granted.
     assert_eq!(modes(&world), [(Shared, first), (Shared, second)]);
-    let answer = world.ask(Client::None, take("a", Shared));
+    let answer = world.ask(RetryIdentity::None, take("a", Shared));
     assert!(matches!(refused(answer), Refusal::Held { .. }));
 
-    let (_, events) = world.told(Client::None, release("a", second));
+    let (_, events) = world.told(RetryIdentity::None, release("a", second));
     assert_eq!(events, [Event::Offered { ticket }]);
     // Until the offer is confirmed, the old grant stays.
     assert_eq!(modes(&world), [(Shared, first)]);
-    let (answer, _) = world.told(Client::None, Operation::Confirm { ticket });
+    let (answer, _) = world.told(RetryIdentity::None, Operation::Confirm { ticket });
     let Answer::Granted(grant) = answer else {
         panic!("{answer:?}")
     };
@@ -148,17 +149,17 @@ fn a_session_converts_without_being_asked() {
     let mut world = World::new();
     let session = world.session(100_000, "");
     let other = granted(&mut world, Shared);
-    let own = acquire("a", Shared, Life::Session, 0);
+    let own = acquire("a", Shared, Lifetime::Session, 0);
     let old = world.granted(numbered(session, 1, 0), own);
     let wants = wait_to(old.fence, Exclusive);
     let (ticket, _) = world.queued(numbered(session, 2, 0), wants);
-    let (_, events) = world.told(Client::None, release("a", other));
+    let (_, events) = world.told(RetryIdentity::None, release("a", other));
     let ended = ends(&events);
     let [(id, Answer::Granted(new))] = &ended[..] else {
         panic!("{ended:?}")
     };
     assert_eq!(*id, ticket);
-    assert_eq!((new.session, new.life), (Some(session), Life::Session));
+    assert_eq!((new.session, new.life), (Some(session), Lifetime::Session));
     assert_eq!(modes(&world), [(Exclusive, new.fence)]);
 }
 
@@ -169,7 +170,7 @@ fn a_later_conversion_waits_behind_an_earlier_one() {
     let [first, second] = [Null, Null].map(|mode| granted(&mut world, mode));
     let (one, _) = world.queued(key(1), wait_to(first, Shared));
     // Without the first conversion, this one would fit at once beside all holders.
-    let answer = world.ask(Client::None, to(second, ConcurrentRead));
+    let answer = world.ask(RetryIdentity::None, to(second, ConcurrentRead));
     let Refusal::Held { by } = refused(answer) else {
         panic!("a conversion waits behind an earlier one")
     };
@@ -177,7 +178,7 @@ fn a_later_conversion_waits_behind_an_earlier_one() {
     assert_eq!(fences, [other, first]);
     let (two, position) = world.queued(key(2), wait_to(second, ConcurrentRead));
     assert_eq!(position, 2);
-    let (_, events) = world.told(Client::None, release("a", other));
+    let (_, events) = world.told(RetryIdentity::None, release("a", other));
     let offered = [one, two].map(|ticket| Event::Offered { ticket });
     assert_eq!(events, offered);
 }
@@ -188,13 +189,13 @@ fn conversions_that_would_wait_for_each_other_are_reported_as_a_deadlock() {
     let first = granted(&mut world, Shared);
     let second = granted(&mut world, Shared);
     let (ticket, _) = world.queued(key(1), wait_to(first, Exclusive));
-    let answer = world.ask(Client::None, wait_to(second, Exclusive));
+    let answer = world.ask(RetryIdentity::None, wait_to(second, Exclusive));
     let deadlock = Refusal::UpgradeDeadlock {
         by: by(first, Shared),
     };
     assert_eq!(refused(answer), deadlock);
     // The deadlock ends if one of the holders converts to less or releases the lock.
-    let (_, events) = world.told(Client::None, to(second, Null));
+    let (_, events) = world.told(RetryIdentity::None, to(second, Null));
     assert_eq!(events, [Event::Offered { ticket }]);
 }
 
@@ -207,7 +208,7 @@ fn a_conversion_may_wait_behind_one_that_it_does_not_block() {
     world.queued(key(1), wait_to(first, Shared));
     // The second holder's present mode is compatible with the mode that the first one wants.
     world.queued(key(2), wait_to(second, Shared));
-    let (_, events) = world.told(Client::None, release("a", other));
+    let (_, events) = world.told(RetryIdentity::None, release("a", other));
     assert_eq!(events.len(), 2, "{events:?}");
 }
 
@@ -216,24 +217,29 @@ fn permits_change_in_number() {
     let mut world = World::new();
     let first = granted(&mut world, permits(2, 5));
     let second = granted(&mut world, permits(2, 5));
-    let answer = world.ask(Client::None, to(first, permits(1, 5)));
+    let answer = world.ask(RetryIdentity::None, to(first, permits(1, 5)));
     assert_eq!(answer, Answer::Converted { fence: first });
-    let more = world.granted(Client::None, to(first, permits(3, 5))).fence;
+    let more = world
+        .granted(RetryIdentity::None, to(first, permits(3, 5)))
+        .fence;
     assert!(more > second);
-    let answer = world.ask(Client::None, to(second, permits(3, 5)));
+    let answer = world.ask(RetryIdentity::None, to(second, permits(3, 5)));
     assert_eq!(refused(answer), held_by(more, permits(3, 5)));
     let otherwise = [(permits(1, 4), Refusal::HasCapacity { capacity: 5 })];
     for (mode, refusal) in otherwise {
-        let answer = world.ask(Client::None, to(second, mode));
+        let answer = world.ask(RetryIdentity::None, to(second, mode));
         assert_eq!(refused(answer), refusal);
     }
     let modes = granted_in_modes(&mut world);
-    let answer = world.ask(Client::None, convert(modes, &[("b", permits(1, 2))], 0));
+    let answer = world.ask(
+        RetryIdentity::None,
+        convert(modes, &[("b", permits(1, 2))], 0),
+    );
     assert_eq!(refused(answer), Refusal::NoPermits);
 }
 
 fn granted_in_modes(world: &mut World) -> Fence {
-    world.granted(Client::None, take("b", Shared)).fence
+    world.granted(RetryIdentity::None, take("b", Shared)).fence
 }
 
 #[test]
@@ -242,7 +248,7 @@ fn permits_that_are_kept_are_never_had() {
     let [first, second] = [2, 2].map(|n| granted(&mut world, permits(n, 5)));
     world.queued(key(1), wait_to(first, permits(4, 5)));
     // The first holder wants 4 of 5 permits, and this one keeps 2.
-    let answer = world.ask(Client::None, wait_to(second, permits(3, 5)));
+    let answer = world.ask(RetryIdentity::None, wait_to(second, permits(3, 5)));
     let deadlock = Refusal::UpgradeDeadlock {
         by: by(first, permits(2, 5)),
     };
@@ -257,7 +263,7 @@ fn a_conversion_that_becomes_first_and_waits_for_one_behind_it_is_refused() {
     world.queued(key(1), wait_to(first, permits(3, 10)));
     let (stuck, _) = world.queued(key(2), wait_to(second, permits(9, 10)));
     let (behind, _) = world.queued(key(3), wait_to(third, permits(3, 10)));
-    let (_, events) = world.told(Client::None, release("a", other));
+    let (_, events) = world.told(RetryIdentity::None, release("a", other));
     let deadlock = Refusal::UpgradeDeadlock {
         by: by(third, permits(2, 10)),
     };
@@ -275,10 +281,10 @@ fn a_lock_that_shrank_is_converted_to_less_of_it() {
         key: path("a"),
         capacity: 2,
     };
-    let (_, events) = world.told(Client::None, resize);
+    let (_, events) = world.told(RetryIdentity::None, resize);
     let refusal = Answer::Refused(Refusal::HasCapacity { capacity: 2 });
     assert_eq!(ends(&events), [(ticket, refusal)]);
-    let answer = world.ask(Client::None, to(fence, permits(2, 2)));
+    let answer = world.ask(RetryIdentity::None, to(fence, permits(2, 2)));
     assert_eq!(answer, Answer::Converted { fence });
     assert_eq!(
         modes(&world),
@@ -293,10 +299,10 @@ fn a_grant_is_converted_once_at_a_time_and_ends_its_conversion() {
     let other = granted(&mut world, Shared);
     let (ticket, _) = world.queued(key(1), wait_to(fence, Exclusive));
     for mode in [Exclusive, Null] {
-        let answer = world.ask(Client::None, to(fence, mode));
+        let answer = world.ask(RetryIdentity::None, to(fence, mode));
         assert_eq!(refused(answer), Refusal::Converting);
     }
-    let (_, events) = world.told(Client::None, release("a", fence));
+    let (_, events) = world.told(RetryIdentity::None, release("a", fence));
     let not_held = Answer::Refused(Refusal::NotHeld);
     assert_eq!(ends(&events), [(ticket, not_held.clone())]);
     assert_eq!(world.ask(key(1), wait_to(fence, Exclusive)), not_held);
@@ -306,8 +312,14 @@ fn a_grant_is_converted_once_at_a_time_and_ends_its_conversion() {
 #[test]
 fn a_wait_that_ends_leaves_the_grant_as_it_is() {
     let mut world = World::new();
-    let fence = world.granted(Client::None, acquire("a", Shared, Life::Static, 0));
-    let other = world.granted(Client::None, acquire("a", Shared, Life::Static, 0));
+    let fence = world.granted(
+        RetryIdentity::None,
+        acquire("a", Shared, Lifetime::Static, 0),
+    );
+    let other = world.granted(
+        RetryIdentity::None,
+        acquire("a", Shared, Lifetime::Static, 0),
+    );
     let (fence, other) = (fence.fence, other.fence);
     let (ticket, _) = world.queued(key(1), wait_to(fence, Exclusive));
     let events = world.pass(60_000);
@@ -318,7 +330,7 @@ fn a_wait_that_ends_leaves_the_grant_as_it_is() {
     assert_eq!(modes(&world), [(Shared, fence), (Shared, other)]);
     // An offer that is not confirmed ends in the same way.
     let (ticket, _) = world.queued(key(2), wait_to(fence, Exclusive));
-    world.told(Client::None, release("a", other));
+    world.told(RetryIdentity::None, release("a", other));
     let events = world.pass(60_000);
     let timeout = Refusal::WaitTimeout { by: Vec::new() };
     assert_eq!(ends(&events), [(ticket, Answer::Refused(timeout))]);
@@ -330,7 +342,7 @@ fn a_wait_that_ends_leaves_the_grant_as_it_is() {
 fn what_is_entered_more_than_once_is_not_converted() {
     let mut world = World::new();
     let session = world.session(100_000, "");
-    let again = reentrant(acquire("a", Shared, Life::Session, 0));
+    let again = reentrant(acquire("a", Shared, Lifetime::Session, 0));
     let fence = world.granted(numbered(session, 1, 0), again.clone()).fence;
     world.granted(numbered(session, 2, 0), again.clone());
     let answer = world.ask(numbered(session, 3, 0), to(fence, Exclusive));
@@ -341,7 +353,7 @@ fn what_is_entered_more_than_once_is_not_converted() {
     world.queued(numbered(session, 5, 0), wait_to(fence, Exclusive));
     let answer = world.ask(numbered(session, 6, 0), again.clone());
     assert_eq!(refused(answer), Refusal::Converting);
-    world.told(Client::None, release("a", other));
+    world.told(RetryIdentity::None, release("a", other));
     let entered = world.granted(numbered(session, 7, 0), again);
     assert_eq!(entered.entered, 2);
     assert_eq!(modes(&world), [(Exclusive, entered.fence)]);
@@ -351,24 +363,24 @@ fn what_is_entered_more_than_once_is_not_converted() {
 fn a_claim_is_converted_as_a_whole() {
     let mut world = World::new();
     let both = claim(&[("a", Shared), ("b", Exclusive)], 0);
-    let fence = world.granted(Client::None, both).fence;
+    let fence = world.granted(RetryIdentity::None, both).fence;
     let other = granted(&mut world, Shared);
     let not_its = convert(fence, &[("a", Shared), ("c", Shared)], 0);
-    let answer = world.ask(Client::None, not_its);
+    let answer = world.ask(RetryIdentity::None, not_its);
     assert_eq!(refused(answer), Refusal::NotHeld);
     // The grant is to get more of one lock and less of the other. Both changes wait.
     let change = convert(fence, &[("a", Exclusive), ("b", Shared)], 60_000);
     let (ticket, _) = world.queued(key(1), change);
     assert_eq!(world.inspect("b").holders[0].mode, Exclusive);
-    let (_, events) = world.told(Client::None, release("a", other));
+    let (_, events) = world.told(RetryIdentity::None, release("a", other));
     assert_eq!(events, [Event::Offered { ticket }]);
-    let (answer, _) = world.told(Client::None, Operation::Confirm { ticket });
+    let (answer, _) = world.told(RetryIdentity::None, Operation::Confirm { ticket });
     let Answer::Granted(grant) = answer else {
         panic!("{answer:?}")
     };
     assert_eq!(grant.parts, parts(&[("a", Exclusive), ("b", Shared)]));
     // Keys that the request does not name keep their modes.
-    let answer = world.ask(Client::None, to(grant.fence, Shared));
+    let answer = world.ask(RetryIdentity::None, to(grant.fence, Shared));
     let fence = grant.fence;
     assert_eq!(answer, Answer::Converted { fence });
     assert_eq!(world.inspect("b").holders[0].mode, Shared);
@@ -386,12 +398,12 @@ fn the_room_of_an_entry_is_counted_in_all_keys_of_what_is_converted() {
     let names = [("b", "c"), ("d", "e")];
     let fences = names.map(|(b, c)| {
         let all = claim(&[("a", Null), (b, Exclusive), (c, Exclusive)], 0);
-        world.granted(Client::None, all).fence
+        world.granted(RetryIdentity::None, all).fence
     });
     for (seq, fence) in (1..).zip(fences) {
         world.queued(numbered(session, seq, 0), wait_to(fence, Shared));
     }
-    let (_, events) = world.told(Client::None, release("a", other));
+    let (_, events) = world.told(RetryIdentity::None, release("a", other));
     assert_eq!(
         ends(&events).len(),
         1,
@@ -408,11 +420,11 @@ fn what_is_dead_is_neither_converted_nor_in_the_way() {
     });
     let fence = granted(&mut world, Shared);
     let other = granted(&mut world, Shared);
-    let answer = world.ask(Client::None, to(Fence::new(5), Null));
+    let answer = world.ask(RetryIdentity::None, to(Fence::new(5), Null));
     assert_eq!(refused(answer), Refusal::NotHeld);
     // Both grants expire at the same time, and an entry can remove only one of them.
     world.ms += 10_000;
-    let (answer, _) = world.told(Client::None, to(other, Null));
+    let (answer, _) = world.told(RetryIdentity::None, to(other, Null));
     assert_eq!(refused(answer), Refusal::NotHeld);
     assert_eq!(modes(&world), []);
     assert!(fence < other);

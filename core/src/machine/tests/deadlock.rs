@@ -37,8 +37,8 @@ impl Clients {
             holder: Bytes::from_static(b"curl"),
             any,
             ..Acquire::of(
-                Parts::new(names.iter().map(part).collect()).unwrap(),
-                Life::Lease { ttl_ms: 1000 },
+                LockSet::new(names.iter().map(part).collect()).unwrap(),
+                Lifetime::Lease { ttl_ms: 1000 },
             )
         };
         let waits = self.world.ask(key(id), Operation::Acquire(acquire));
@@ -56,7 +56,7 @@ impl Clients {
             wait_ms: A_MINUTE,
             holder: Bytes::from(format!("client-{client}")),
             reentrant,
-            ..Acquire::of(Parts::new(parts.collect()).unwrap(), Life::Session)
+            ..Acquire::of(LockSet::new(parts.collect()).unwrap(), Lifetime::Session)
         };
         let client = numbered(*session, *seq, seq.saturating_sub(2));
         self.world.ask(client, Operation::Acquire(acquire))
@@ -168,7 +168,7 @@ fn one_lock_to_choose_from_is_no_choice() {
     clients.wait(1, "a");
     let (session, seq) = &mut clients.all[0];
     *seq += 1;
-    let mut operation = acquire("b", Exclusive, Life::Session, A_MINUTE);
+    let mut operation = acquire("b", Exclusive, Lifetime::Session, A_MINUTE);
     if let Operation::Acquire(acquire) = &mut operation {
         acquire.any = Some(0);
     }
@@ -214,7 +214,7 @@ fn a_client_of_many_threads_is_queued_without_a_deadlock_check() {
         threads: true,
         grace_ms: None,
     };
-    let Answer::SessionOpened { session, .. } = clients.world.ask(Client::None, open) else {
+    let Answer::SessionOpened { session, .. } = clients.world.ask(RetryIdentity::None, open) else {
         panic!("it opens");
     };
     clients.all.push((session, 0));
@@ -234,8 +234,8 @@ fn a_queued_claim_of_any_client_can_be_part_of_a_deadlock() {
         let session = clients.world.session_of(A_MINUTE, "", true);
         clients.all.push((session, 0));
         clients.take(0, "b");
-        let held = acquire("a", Exclusive, Life::Static, 0);
-        clients.world.granted(Client::None, held);
+        let held = acquire("a", Exclusive, Lifetime::Static, 0);
+        clients.world.granted(RetryIdentity::None, held);
         let answer = clients.claim(1, &[("a", together), ("b", Exclusive)], false);
         assert!(matches!(answer, Answer::Queued { .. }), "{answer:?}");
         let answer = clients.claim(0, &[("a", together)], false);
@@ -264,7 +264,7 @@ fn what_has_expired_is_in_no_cycle() {
     let session = clients.all[0].0;
     clients
         .world
-        .told(Client::None, Operation::CloseSession { session });
+        .told(RetryIdentity::None, Operation::CloseSession { session });
     clients.all[0] = (clients.world.session_of(A_MINUTE, "", false), 0);
     clients.take(1, "a");
     clients.wait(0, "b");
@@ -305,7 +305,7 @@ fn all_searches_of_one_entry_have_an_end() {
     }
     let sessions = clients.all.iter().skip(READERS);
     let waits = sessions.map(|(id, seq)| {
-        let claim = acquire("b", Exclusive, Life::Session, A_MINUTE);
+        let claim = acquire("b", Exclusive, Lifetime::Session, A_MINUTE);
         (numbered(*id, seq + 1, *seq), claim)
     });
     let waits: Vec<_> = waits.collect();
@@ -332,8 +332,8 @@ fn the_claims_of_one_session_are_looked_at_as_far_as_a_search_goes() {
     let mut clients = Clients::in_world(World::with_limits(limits), 2);
     clients.take(0, "a");
     clients.take(1, "b");
-    clients.world.granted(Client::None, lease("x"));
-    clients.world.granted(Client::None, lease("y"));
+    clients.world.granted(RetryIdentity::None, lease("x"));
+    clients.world.granted(RetryIdentity::None, lease("y"));
     let (session, seq) = clients.all[0];
     for seq in seq + 1..seq + 12 {
         let mut any = claim(&[("x", Exclusive), ("y", Exclusive)], A_MINUTE);
@@ -372,8 +372,8 @@ fn an_earlier_waiter_waits_for_a_conversion() {
     let lease = Acquire {
         holder: Bytes::from_static(b"curl"),
         ..Acquire::of(
-            Parts::one(path("a"), Exclusive),
-            Life::Lease { ttl_ms: A_MINUTE },
+            LockSet::one(path("a"), Exclusive),
+            Lifetime::Lease { ttl_ms: A_MINUTE },
         )
     };
     clients.world.granted(key(1), Operation::Acquire(lease));
@@ -386,7 +386,7 @@ fn an_earlier_waiter_waits_for_a_conversion() {
     clients.wait(1, "a");
     let convert = Operation::Convert(Convert {
         fence: held.fence,
-        parts: Parts::one(path("b"), Exclusive),
+        parts: LockSet::one(path("b"), Exclusive),
         wait_ms: A_MINUTE,
     });
     let (session, seq) = clients.all[0];
@@ -419,7 +419,7 @@ fn a_dry_run_reports_the_deadlock_of_a_conversion() {
         },
         operation: Operation::Convert(Convert {
             fence: held.fence,
-            parts: Parts::one(path("a"), Exclusive),
+            parts: LockSet::one(path("a"), Exclusive),
             wait_ms: A_MINUTE,
         }),
     };

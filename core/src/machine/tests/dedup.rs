@@ -20,8 +20,8 @@ fn a_retried_acquire_gets_what_it_has_and_extends_nothing() {
 #[test]
 fn a_retried_wait_keeps_its_position() {
     let mut world = World::new();
-    let held = world.granted(Client::None, lease("a")).fence;
-    world.queued(Client::None, acquire("a", Exclusive, LEASE, 5000));
+    let held = world.granted(RetryIdentity::None, lease("a")).fence;
+    world.queued(RetryIdentity::None, acquire("a", Exclusive, LEASE, 5000));
     let wait = |ms| acquire("a", Exclusive, LEASE, ms);
     let (ticket, position) = world.queued(key(1), wait(9000));
     assert_eq!(position, 2);
@@ -30,9 +30,9 @@ fn a_retried_wait_keeps_its_position() {
         (ticket, 2),
         "a retry may want to wait less"
     );
-    world.told(Client::None, release("a", held));
+    world.told(RetryIdentity::None, release("a", held));
     world.pass(OFFER_MS);
-    let (answer, _) = world.told(Client::None, Operation::Confirm { ticket });
+    let (answer, _) = world.told(RetryIdentity::None, Operation::Confirm { ticket });
     let again = world.granted(key(1), wait(9000));
     assert!(matches!(answer, Answer::Granted(grant) if grant.fence == again.fence));
     assert!(again.replayed);
@@ -44,12 +44,12 @@ fn a_retry_after_the_end_takes_nothing() {
     let session = world.session(1_000_000, "");
     for (client, name) in [(key(1), "a"), (numbered(session, 1, 0), "b")] {
         let fence = world.granted(client, lease(name)).fence;
-        world.ask(Client::None, release(name, fence));
+        world.ask(RetryIdentity::None, release(name, fence));
         assert_eq!(
             world.ask(client, lease(name)),
             Answer::Refused(Refusal::Over)
         );
-        let held = world.granted(Client::None, lease(name)).fence;
+        let held = world.granted(RetryIdentity::None, lease(name)).fence;
         assert_eq!(
             world.ask(client, lease(name)),
             Answer::Refused(Refusal::Over)
@@ -66,7 +66,7 @@ fn the_first_answer_is_given_again() {
         (key(1), key(2), "a"),
         (numbered(session, 1, 0), numbered(session, 2, 0), "b"),
     ] {
-        let fence = world.granted(Client::None, lease(name)).fence;
+        let fence = world.granted(RetryIdentity::None, lease(name)).fence;
         let refused = world.ask(other, lease(name));
         let released = world.ask(client, release(name, fence));
         assert_eq!(
@@ -121,7 +121,7 @@ fn an_id_names_one_request() {
 #[test]
 fn a_renewal_is_never_answered_from_memory() {
     let mut world = World::new();
-    let fence = world.granted(Client::None, lease("a")).fence;
+    let fence = world.granted(RetryIdentity::None, lease("a")).fence;
     for number in 1..=3 {
         world.ms += 8000;
         let renewed = Answer::Renewed {
@@ -191,7 +191,7 @@ fn an_unreachably_high_request_number_is_refused() {
 #[test]
 fn a_key_is_kept_for_its_time_and_no_longer() {
     let mut world = World::new();
-    let fence = world.granted(Client::None, lease("a")).fence;
+    let fence = world.granted(RetryIdentity::None, lease("a")).fence;
     world.ask(key(1), release("a", fence));
     world.ms += DEDUPE_MS - 1;
     assert_eq!(
@@ -205,11 +205,11 @@ fn a_key_is_kept_for_its_time_and_no_longer() {
 #[test]
 fn a_key_is_kept_while_its_grant_lives() {
     let mut world = World::new();
-    let lock = acquire("a", Exclusive, Life::Static, 0);
+    let lock = acquire("a", Exclusive, Lifetime::Static, 0);
     let fence = world.granted(key(1), lock.clone()).fence;
     world.pass(DEDUPE_MS * 10);
     assert!(world.granted(key(1), lock.clone()).replayed);
-    world.ask(Client::None, release("a", fence));
+    world.ask(RetryIdentity::None, release("a", fence));
     assert_eq!(
         world.ask(key(1), lock.clone()),
         Answer::Refused(Refusal::Over)
@@ -231,7 +231,7 @@ fn a_full_table_of_answers_refuses_new_keys_and_keeps_the_old() {
     });
     assert_eq!(world.ask(key(3), lease("b")), full);
     assert_eq!(world.ask(key(2), release("a", fence)), released);
-    world.granted(Client::None, lease("b"));
+    world.granted(RetryIdentity::None, lease("b"));
     world.pass(DEDUPE_MS + 1000);
     world.granted(key(3), lease("c"));
 }

@@ -17,7 +17,7 @@ fn fresh(load: &mut Workload, choice: Choice) -> Option<Command> {
     let seq = 10_000 + load.seq;
     let client = match pick(&load.sessions, a).filter(|_| b % 3 > 0) {
         Some(id) => numbered(id, seq, seq - 1),
-        None => Client::None,
+        None => RetryIdentity::None,
     };
     let kind = if kind < 100 { 0 } else { kind };
     let operation = sound(load.operation((kind, a, b, choice.3), client));

@@ -13,7 +13,7 @@ fn lost(name: &str, fence: Fence) -> Event {
 #[test]
 fn a_lease_ends_at_its_ttl_and_not_before() {
     let mut world = World::new();
-    let fence = world.granted(Client::None, lease("a")).fence;
+    let fence = world.granted(RetryIdentity::None, lease("a")).fence;
     assert_eq!(
         world.machine.next_deadline(),
         Some(ClusterTime::ZERO.plus(Duration::from_millis(11_000)))
@@ -22,13 +22,16 @@ fn a_lease_ends_at_its_ttl_and_not_before() {
     assert_eq!(world.pass(1), [lost("a", fence)]);
     assert_eq!(world.machine.next_deadline(), None);
     let refused = Answer::Refused(Refusal::NotHeld);
-    assert_eq!(world.ask(Client::None, renew("a", fence, None)), refused);
+    assert_eq!(
+        world.ask(RetryIdentity::None, renew("a", fence, None)),
+        refused
+    );
     let already = Answer::Released {
         fence,
         already: true,
         entered: 0,
     };
-    assert_eq!(world.ask(Client::None, release("a", fence)), already);
+    assert_eq!(world.ask(RetryIdentity::None, release("a", fence)), already);
 }
 
 /// A paused leader continues, and the renewals are still in its socket (rule 22, failure F4d).
@@ -36,12 +39,12 @@ fn a_lease_ends_at_its_ttl_and_not_before() {
 fn a_renewal_in_the_entry_that_would_end_it_comes_first() {
     let mut world = World::new();
     let session = world.session(10_000, "");
-    let fence = world.granted(Client::None, lease("a")).fence;
+    let fence = world.granted(RetryIdentity::None, lease("a")).fence;
     world.ms += 60_000;
     let events = world.batch(&[
-        (Client::None, lease("b")),
-        (Client::None, Operation::KeepAlive { session }),
-        (Client::None, renew("a", fence, None)),
+        (RetryIdentity::None, lease("b")),
+        (RetryIdentity::None, Operation::KeepAlive { session }),
+        (RetryIdentity::None, renew("a", fence, None)),
     ]);
     assert_eq!(events.len(), 3, "nothing is lost: {events:?}");
     assert!(matches!(
@@ -66,10 +69,10 @@ fn a_renewal_in_the_entry_that_would_end_it_comes_first() {
 #[test]
 fn a_renewal_after_the_end_is_too_late() {
     let mut world = World::new();
-    let fence = world.granted(Client::None, lease("a")).fence;
+    let fence = world.granted(RetryIdentity::None, lease("a")).fence;
     world.pass(10_000);
     world.ms += 1;
-    let answer = world.ask(Client::None, renew("a", fence, None));
+    let answer = world.ask(RetryIdentity::None, renew("a", fence, None));
     assert_eq!(answer, Answer::Refused(Refusal::NotHeld));
 }
 
@@ -78,7 +81,7 @@ fn a_new_leader_gives_grace_once_in_a_while() {
     let mut world = World::new();
     let grace = u64::try_from(GRACE.as_millis()).unwrap();
     world.pass(20_000);
-    let fence = world.granted(Client::None, lease("a")).fence;
+    let fence = world.granted(RetryIdentity::None, lease("a")).fence;
     world.ms += 9_900;
     assert_eq!(world.start(Fence::default()), []);
     assert_eq!(world.inspect("a").holders[0].remaining_ms, Some(grace));
@@ -89,7 +92,7 @@ fn a_new_leader_gives_grace_once_in_a_while() {
         "a start during the grace does not extend it"
     );
     assert_eq!(world.pass(1), [lost("a", fence)]);
-    let fence = world.granted(Client::None, lease("a")).fence;
+    let fence = world.granted(RetryIdentity::None, lease("a")).fence;
     world.ms += 9_000;
     world.start(Fence::default());
     assert_eq!(
@@ -108,7 +111,7 @@ fn grace_revives_nothing_that_had_expired() {
     let mut world = World::with_limits(limits);
     world.pass(20_000);
     for name in ["a", "b", "c"] {
-        world.granted(Client::None, lease(name));
+        world.granted(RetryIdentity::None, lease(name));
     }
     assert_eq!(
         world.pass(10_000).len(),
@@ -124,8 +127,11 @@ fn grace_revives_nothing_that_had_expired() {
 fn grace_is_not_for_waits_and_offers() {
     let mut world = World::new();
     world.pass(20_000);
-    world.granted(Client::None, acquire("a", Exclusive, Life::Static, 0));
-    let (ticket, _) = world.queued(Client::None, acquire("a", Exclusive, LEASE, 1000));
+    world.granted(
+        RetryIdentity::None,
+        acquire("a", Exclusive, Lifetime::Static, 0),
+    );
+    let (ticket, _) = world.queued(RetryIdentity::None, acquire("a", Exclusive, LEASE, 1000));
     world.ms += 999;
     assert_eq!(world.start(Fence::default()), []);
     assert_eq!(ends(&world.pass(1))[0].0, ticket);
@@ -140,7 +146,7 @@ fn one_entry_ends_so_many_and_the_rest_is_dead_meanwhile() {
     let names: Vec<_> = (0..7).map(|n| std::format!("k{n}")).collect();
     let fences: Vec<Fence> = names
         .iter()
-        .map(|name| world.granted(Client::None, lease(name)).fence)
+        .map(|name| world.granted(RetryIdentity::None, lease(name)).fence)
         .collect();
     assert_eq!(
         world.pass(10_000),
@@ -156,11 +162,11 @@ fn one_entry_ends_so_many_and_the_rest_is_dead_meanwhile() {
         [],
         "an expired grant is not shown"
     );
-    let renewal = (Client::None, renew("k6", fences[6], None));
+    let renewal = (RetryIdentity::None, renew("k6", fences[6], None));
     let events = world.batch(&[
         renewal,
-        (Client::None, release("k5", fences[5])),
-        (Client::None, lease("k4")),
+        (RetryIdentity::None, release("k5", fences[5])),
+        (RetryIdentity::None, lease("k4")),
     ]);
     let answers: Vec<_> = events
         .iter()
@@ -206,13 +212,13 @@ fn a_crowd_is_served_in_pieces_and_in_order() {
         ..Limits::default()
     });
     let session = world.session(1_000_000, "");
-    let held = world.granted(Client::None, lease("a")).fence;
+    let held = world.granted(RetryIdentity::None, lease("a")).fence;
     let mut tickets = Vec::new();
     for seq in 1..=7 {
-        let operation = acquire("a", Shared, Life::Session, 60_000);
+        let operation = acquire("a", Shared, Lifetime::Session, 60_000);
         tickets.push(world.queued(numbered(session, seq, 0), operation).0);
     }
-    let (_, events) = world.told(Client::None, release("a", held));
+    let (_, events) = world.told(RetryIdentity::None, release("a", held));
     let mut served = ends(&events);
     assert_eq!(served.len(), 2);
     assert_eq!(world.machine.next_deadline(), Some(world.machine.stamp()));
@@ -235,12 +241,12 @@ fn a_session_with_many_locks_loses_them_in_pieces() {
         let name = std::format!("k{seq}");
         world.granted(
             numbered(session, seq, 0),
-            acquire(&name, Exclusive, Life::Session, 0),
+            acquire(&name, Exclusive, Lifetime::Session, 0),
         );
     }
     let mut events = world.pass(1000);
     assert_eq!(events.len(), 3, "the session itself and two of its locks");
-    let (answer, more) = world.told(Client::None, lease("x"));
+    let (answer, more) = world.told(RetryIdentity::None, lease("x"));
     assert!(matches!(answer, Answer::Granted(_)));
     events.extend(more);
     events.extend(world.batch(&[]));
@@ -259,7 +265,10 @@ fn many_grants_of_one_slot_have_fences_of_their_own() {
     });
     let session = world.session(10_000_000, "");
     let held = world
-        .granted(Client::None, acquire("a", Exclusive, Life::Static, 0))
+        .granted(
+            RetryIdentity::None,
+            acquire("a", Exclusive, Lifetime::Static, 0),
+        )
         .fence;
     for part in 0..70 {
         let commands: Vec<_> = (1..=1000)
@@ -277,7 +286,7 @@ fn many_grants_of_one_slot_have_fences_of_their_own() {
             let chunk: Vec<_> = chunk
                 .iter()
                 .map(|(client, operation)| match client {
-                    Client::Session { id, seq, .. } => {
+                    RetryIdentity::Session { id, seq, .. } => {
                         (numbered(*id, seq.get(), seq.get() - 1), operation.clone())
                     }
                     _ => panic!("a session"),
@@ -286,12 +295,12 @@ fn many_grants_of_one_slot_have_fences_of_their_own() {
             world.batch_unaudited(&chunk);
         }
     }
-    let (_, events) = world.told(Client::None, release("a", held));
+    let (_, events) = world.told(RetryIdentity::None, release("a", held));
     assert_eq!(ends(&events).len(), 70_000);
     assert_eq!(world.machine.audit(), Ok(()));
     assert!(
         world
-            .granted(Client::None, acquire("b", Shared, LEASE, 0))
+            .granted(RetryIdentity::None, acquire("b", Shared, LEASE, 0))
             .fence
             > held
     );

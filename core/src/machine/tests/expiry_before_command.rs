@@ -22,7 +22,7 @@ fn world_at(level: Level) -> World {
 /// Takes `count` shared leases of one lock, and lets all of them expire.
 fn crowd(world: &mut World, count: usize) {
     for _ in 0..count {
-        world.granted(Client::None, acquire("a", Shared, LEASE, 0));
+        world.granted(RetryIdentity::None, acquire("a", Shared, LEASE, 0));
     }
     world.ms += 10_000;
 }
@@ -60,7 +60,7 @@ fn a_waiter_is_queued_at_once_and_served_when_the_last_expired_holder_is_removed
     let mut world = world();
     let session = world.session(600_000, "");
     crowd(&mut world, 23);
-    let waits = acquire("a", Exclusive, Life::Session, 60_000);
+    let waits = acquire("a", Exclusive, Lifetime::Session, 60_000);
     let (answer, events) = world.told(numbered(session, 1, 0), waits);
     assert!(
         matches!(answer, Answer::Queued { position: 1, .. }),
@@ -79,7 +79,7 @@ fn a_waiter_is_queued_at_once_and_served_when_the_last_expired_holder_is_removed
 fn a_claim_that_fits_beside_expired_holders_is_granted_at_once() {
     let mut world = world();
     crowd(&mut world, 23);
-    let (answer, _) = world.told(Client::None, acquire("a", Shared, LEASE, 0));
+    let (answer, _) = world.told(RetryIdentity::None, acquire("a", Shared, LEASE, 0));
     assert!(matches!(answer, Answer::Granted(_)), "{answer:?}");
 }
 
@@ -89,10 +89,10 @@ fn each_command_may_end_one_where_the_entry_has_no_room_left() {
     let mut world = world();
     let names: Vec<_> = (0..12).map(|n| std::format!("k{n}")).collect();
     for name in &names {
-        world.granted(Client::None, lease(name));
+        world.granted(RetryIdentity::None, lease(name));
     }
     world.ms += 10_000;
-    let again = names.iter().map(|name| (Client::None, lease(name)));
+    let again = names.iter().map(|name| (RetryIdentity::None, lease(name)));
     let again: Vec<_> = again.collect();
     let events = world.batch(&again);
     let granted = events.iter().filter(|event| {
@@ -109,19 +109,22 @@ fn each_command_may_end_one_where_the_entry_has_no_room_left() {
 fn a_queue_of_expired_claims_is_removed_in_pieces() {
     for is_offered in [false, true] {
         let mut world = world();
-        let fence = world.granted(Client::None, acquire("a", Exclusive, Life::Static, 0));
+        let fence = world.granted(
+            RetryIdentity::None,
+            acquire("a", Exclusive, Lifetime::Static, 0),
+        );
         for id in 2..25 {
             world.queued(key(id), acquire("a", Shared, LEASE, 10_000));
         }
         if is_offered {
-            world.told(Client::None, release("a", fence.fence));
+            world.told(RetryIdentity::None, release("a", fence.fence));
             while world.machine.is_behind() {
                 world.batch(&[]);
             }
         }
         world.ms += 10_000;
         if !is_offered {
-            world.told(Client::None, release("a", fence.fence));
+            world.told(RetryIdentity::None, release("a", fence.fence));
         }
         let operation = lease("a");
         let mut tries = 0;
@@ -144,7 +147,7 @@ fn a_queue_of_expired_claims_is_removed_in_pieces() {
 fn at_the_first_level_one_command_ends_them_all() {
     let mut world = world_at(Level::FIRST);
     crowd(&mut world, 23);
-    let (answer, events) = world.told(Client::None, lease("a"));
+    let (answer, events) = world.told(RetryIdentity::None, lease("a"));
     assert!(matches!(answer, Answer::Granted(_)), "{answer:?}");
     assert_eq!(lost(&events), 23);
 }

@@ -25,7 +25,7 @@ fn changed(by: &[(Fence, Mode)]) -> Answer {
 }
 
 fn kept(session: SessionId, taken: &[Fence]) -> Answer {
-    let taken = taken.iter().map(|fence| Taken {
+    let taken = taken.iter().map(|fence| TakenGrant {
         fence: *fence,
         remaining_ms: 0,
     });
@@ -39,30 +39,33 @@ fn kept(session: SessionId, taken: &[Fence]) -> Answer {
 #[test]
 fn only_the_grant_that_was_looked_at_is_taken() {
     let mut world = World::new();
-    let seen = world.granted(Client::None, lease("a")).fence;
-    world.ask(Client::None, release("a", seen));
-    assert_eq!(world.ask(Client::None, force("a", seen)), changed(&[]));
-    let now = world.granted(Client::None, lease("a")).fence;
+    let seen = world.granted(RetryIdentity::None, lease("a")).fence;
+    world.ask(RetryIdentity::None, release("a", seen));
+    assert_eq!(
+        world.ask(RetryIdentity::None, force("a", seen)),
+        changed(&[])
+    );
+    let now = world.granted(RetryIdentity::None, lease("a")).fence;
     let refused = changed(&[(now, Exclusive)]);
     for fence in [seen, now.next()] {
-        assert_eq!(world.ask(Client::None, force("a", fence)), refused);
+        assert_eq!(world.ask(RetryIdentity::None, force("a", fence)), refused);
     }
     // The fence of another lock does not match this one.
-    let other = world.granted(Client::None, lease("b")).fence;
-    assert_eq!(world.ask(Client::None, force("a", other)), refused);
+    let other = world.granted(RetryIdentity::None, lease("b")).fence;
+    assert_eq!(world.ask(RetryIdentity::None, force("a", other)), refused);
     assert_eq!(world.inspect("a").holders.len(), 1);
     // An expired grant cannot be taken either, even if it was not removed yet.
     world.ms += 10_000;
-    let (answer, _) = world.told(Client::None, force("a", now));
+    let (answer, _) = world.told(RetryIdentity::None, force("a", now));
     assert_eq!(answer, changed(&[]));
 }
 
 #[test]
 fn a_waiter_gets_the_lock_at_once_and_the_former_holder_is_told() {
     let mut world = World::new();
-    let held = world.granted(Client::None, lease("a")).fence;
+    let held = world.granted(RetryIdentity::None, lease("a")).fence;
     let session = world.session(60_000, "");
-    let waits = acquire("a", Exclusive, Life::Session, 30_000);
+    let waits = acquire("a", Exclusive, Lifetime::Session, 30_000);
     let (ticket, _) = world.queued(numbered(session, 1, 0), waits);
     world.ms += 4_000;
     world.principal = "";
@@ -80,8 +83,12 @@ fn a_waiter_gets_the_lock_at_once_and_the_former_holder_is_told() {
     assert_eq!(ends(&events)[0].0, ticket);
 
     let not_held = Answer::Refused(Refusal::NotHeld);
-    assert_eq!(world.ask(Client::None, renew("a", held, None)), not_held);
-    let Answer::Released { already, .. } = world.ask(Client::None, release("a", held)) else {
+    assert_eq!(
+        world.ask(RetryIdentity::None, renew("a", held, None)),
+        not_held
+    );
+    let Answer::Released { already, .. } = world.ask(RetryIdentity::None, release("a", held))
+    else {
         panic!("a release is answered")
     };
     assert!(already, "the grant has ended already");
@@ -98,20 +105,23 @@ fn a_session_is_told_of_what_was_taken_as_long_as_it_lives() {
     let mut world = World::new();
     let session = world.session(60_000, "");
     let mut take = |name: &str, seq| {
-        let operation = acquire(name, Exclusive, Life::Session, 0);
+        let operation = acquire(name, Exclusive, Lifetime::Session, 0);
         world.granted(numbered(session, seq, 0), operation).fence
     };
     let fences = [take("a", 1), take("b", 2), take("c", 3)];
     let keep_alive = || Operation::KeepAlive { session };
-    assert_eq!(world.ask(Client::None, keep_alive()), kept(session, &[]));
+    assert_eq!(
+        world.ask(RetryIdentity::None, keep_alive()),
+        kept(session, &[])
+    );
     for (name, fence) in [("a", fences[0]), ("c", fences[2])] {
-        let (answer, _) = world.told(Client::None, force(name, fence));
+        let (answer, _) = world.told(RetryIdentity::None, force(name, fence));
         assert_eq!(answer, forced(fence, Some(60_000)));
     }
     let taken = [fences[0], fences[2]];
     for _ in 0..5 {
         world.ms += 50_000;
-        let answer = world.ask(Client::None, keep_alive());
+        let answer = world.ask(RetryIdentity::None, keep_alive());
         assert_eq!(answer, kept(session, &taken));
     }
     assert_eq!(world.inspect("b").holders[0].fence, fences[1]);
@@ -126,13 +136,13 @@ fn of_one_session_only_so_much_is_taken_as_a_keep_alive_tells() {
     });
     let session = world.session(60_000, "");
     let mut take = |name: &str, seq| {
-        let operation = acquire(name, Exclusive, Life::Session, 0);
+        let operation = acquire(name, Exclusive, Lifetime::Session, 0);
         world.granted(numbered(session, seq, 0), operation).fence
     };
     let (first, second) = (take("a", 1), take("b", 2));
-    world.told(Client::None, force("a", first));
+    world.told(RetryIdentity::None, force("a", first));
     let what = answer::Table::Taken;
-    let answer = world.ask(Client::None, force("b", second));
+    let answer = world.ask(RetryIdentity::None, force("b", second));
     assert_eq!(answer, Answer::Refused(Refusal::Quota { what }));
     assert_eq!(world.inspect("b").holders[0].fence, second);
 }
@@ -141,8 +151,8 @@ fn of_one_session_only_so_much_is_taken_as_a_keep_alive_tells() {
 fn a_claim_goes_as_a_whole_by_any_of_its_keys() {
     let mut world = World::new();
     let both = claim(&[("a", Exclusive), ("b", Shared)], 0);
-    let fence = world.granted(Client::None, both).fence;
-    let (_, events) = world.told(Client::None, force("b", fence));
+    let fence = world.granted(RetryIdentity::None, both).fence;
+    let (_, events) = world.told(RetryIdentity::None, force("b", fence));
     let Event::Lost { keys, .. } = &events[0] else {
         panic!("a grant is lost")
     };
@@ -154,10 +164,10 @@ fn a_claim_goes_as_a_whole_by_any_of_its_keys() {
 fn however_often_it_was_entered() {
     let mut world = World::new();
     let session = world.session(60_000, "");
-    let again = reentrant(acquire("a", Exclusive, Life::Session, 0));
+    let again = reentrant(acquire("a", Exclusive, Lifetime::Session, 0));
     let fence = world.granted(numbered(session, 1, 0), again.clone()).fence;
     world.granted(numbered(session, 2, 0), again.clone());
-    world.told(Client::None, force("a", fence));
+    world.told(RetryIdentity::None, force("a", fence));
     let next = world.granted(numbered(session, 3, 0), again);
     assert!(next.fence > fence, "what was taken is not entered again");
     assert_eq!(next.entered, 1);
@@ -166,9 +176,9 @@ fn however_often_it_was_entered() {
 #[test]
 fn the_authenticated_user_counts_more_than_the_given_name() {
     let mut world = World::new();
-    let fence = world.granted(Client::None, lease("a")).fence;
+    let fence = world.granted(RetryIdentity::None, lease("a")).fence;
     world.principal = "petra";
-    let (_, events) = world.told(Client::None, force("a", fence));
+    let (_, events) = world.told(RetryIdentity::None, force("a", fence));
     let by = Cause {
         by: "petra".into(),
         ..cause()
@@ -180,7 +190,7 @@ fn the_authenticated_user_counts_more_than_the_given_name() {
 #[test]
 fn nothing_is_taken_without_a_reason() {
     let mut world = World::new();
-    let fence = world.granted(Client::None, lease("a")).fence;
+    let fence = world.granted(RetryIdentity::None, lease("a")).fence;
     for (reason, by) in [
         ("", "olga"),
         (&*"x".repeat(256), "olga"),
@@ -196,7 +206,7 @@ fn nothing_is_taken_without_a_reason() {
             after_ms: None,
             cause,
         });
-        let answer = world.ask(Client::None, operation);
+        let answer = world.ask(RetryIdentity::None, operation);
         assert!(matches!(answer, Answer::Refused(Refusal::Invalid { .. })));
     }
     assert_eq!(world.inspect("a").holders.len(), 1);

@@ -2,13 +2,13 @@
 //! sound machine. A restored machine is not audited as a whole, so the code that restores it must
 //! itself find every contradiction in the bytes.
 
-use super::snapshots::Written;
+use super::snapshots::WrittenSnapshot;
 use super::workload::{Workload, entries, limits};
 use super::*;
 use crate::collections::table::Table;
-use crate::machine::store::Tabled;
+use crate::machine::store::TableRecord;
 use crate::machine::store::records::{
-    self, Ending, Expiry, Grant, GrantState, Hold, QueueEntry, Request, Session, Ticket,
+    self, Expiry, Grant, GrantState, Hold, KeyedRequest, QueueEntry, Session, SessionEnding, Ticket,
 };
 use proptest::prelude::*;
 
@@ -36,9 +36,9 @@ fn lie(machine: &mut Machine, change: Change) -> Option<()> {
         2 => lie_of_holds(machine, change),
         3 => lie_of_sessions(machine, change),
         4 => {
-            let (at, from) = two(Request::table(machine), change)?;
-            let other = Request::table(machine).at(from).clone();
-            let request = Request::table_mut(machine).at_mut(at);
+            let (at, from) = two(KeyedRequest::table(machine), change)?;
+            let other = KeyedRequest::table(machine).at(from).clone();
+            let request = KeyedRequest::table_mut(machine).at_mut(at);
             match draw % 4 {
                 0 => (request.id, request.zone) = (other.id, other.zone),
                 1 => request.zone = other.zone,
@@ -112,7 +112,7 @@ fn lie_of_sessions(machine: &mut Machine, change: Change) -> Option<()> {
         3 => session.done_through = other.done_through,
         _ => {
             session.ending = match session.ending {
-                None => Some(Ending::Closed),
+                None => Some(SessionEnding::Closed),
                 Some(_) => None,
             }
         }
@@ -167,7 +167,7 @@ proptest! {
         for change in changes {
             lie(&mut load.machine, change);
         }
-        let forged = Written::of(&mut load.machine);
+        let forged = WrittenSnapshot::of(&mut load.machine);
         if let Ok(machine) = forged.restored(limits, 7) {
             prop_assert_eq!(machine.audit(), Ok(()));
         }
@@ -182,15 +182,15 @@ fn a_name_is_that_of_one_record() {
     for (number, session) in (1..).zip(sessions) {
         let name = ["a", "b"][number - 1];
         world.granted(key(number as u128), lease(name));
-        let held = acquire(["c", "d"][number - 1], Exclusive, Life::Session, 0);
+        let held = acquire(["c", "d"][number - 1], Exclusive, Lifetime::Session, 0);
         world.granted(numbered(session, 1, 0), held);
-        world.queued(Client::None, acquire(name, Exclusive, LEASE, 60_000));
+        world.queued(RetryIdentity::None, acquire(name, Exclusive, LEASE, 60_000));
     }
-    let written = Written::of(&mut world.machine);
+    let written = WrittenSnapshot::of(&mut world.machine);
     let refused = |kind, draw| {
         let mut machine = written.restored(Limits::default(), 1).unwrap();
         lie(&mut machine, (kind, 1, draw)).unwrap();
-        let error = Written::of(&mut machine).restored(Limits::default(), 1);
+        let error = WrittenSnapshot::of(&mut machine).restored(Limits::default(), 1);
         std::format!("{}", error.unwrap_err())
     };
     // Record 1 gets the name of record 0. The second number selects the field, and record 0.

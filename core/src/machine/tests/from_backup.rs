@@ -1,11 +1,11 @@
 //! A cluster that is restored from a backup gives out no number that the old one gave.
 
-use super::snapshots::{Written, one_of_each::one_of_each_at};
+use super::snapshots::{WrittenSnapshot, one_of_each::one_of_each_at};
 use super::workload::limits;
 use super::workload::{Workload, entries};
 use super::*;
 use crate::base::ids::ClusterId;
-use crate::config::{Member, Policy, Shared as SharedConfig};
+use crate::config::{Member, Policy, SharedConfig};
 use proptest::prelude::*;
 
 const FOUNDED: u64 = 1_800_000_000;
@@ -34,12 +34,14 @@ fn successor(machine: Machine, times: RestoreTimes) -> Machine {
     let limits = machine.limits;
     let mut successor = machine.succeeded_by(&genesis(2), times).unwrap();
     assert_eq!(successor.audit(), Ok(()));
-    Written::of(&mut successor).restored(limits, 1).unwrap()
+    WrittenSnapshot::of(&mut successor)
+        .restored(limits, 1)
+        .unwrap()
 }
 
 /// A new cluster from a backup of `old`, after the first entry of its leader.
 fn restored(old: &mut World, times: RestoreTimes) -> World {
-    let backup = Written::of(&mut old.machine).restored(Limits::default(), 1);
+    let backup = WrittenSnapshot::of(&mut old.machine).restored(Limits::default(), 1);
     let mut new = World::new();
     (new.machine, new.ms) = (successor(backup.unwrap(), times), old.ms);
     new.start(Fence::new(1));
@@ -56,14 +58,17 @@ fn founded_at(seconds: u64) -> World {
 #[test]
 fn leases_and_static_locks_stay_and_sessions_and_waiting_claims_end() {
     let mut old = founded_at(FOUNDED);
-    let leased = old.granted(Client::None, lease("leased"));
-    let kept = old.granted(Client::None, acquire("static", Exclusive, Life::Static, 0));
+    let leased = old.granted(RetryIdentity::None, lease("leased"));
+    let kept = old.granted(
+        RetryIdentity::None,
+        acquire("static", Exclusive, Lifetime::Static, 0),
+    );
     let session = old.session(60_000, "web-1");
-    let mine = acquire("mine", Exclusive, Life::Session, 0);
+    let mine = acquire("mine", Exclusive, Lifetime::Session, 0);
     old.granted(numbered(session, 1, 0), mine);
     // The end of the first session frees the lock for which the second one waits.
     let other = old.session(60_000, "web-2");
-    let wait = acquire("mine", Exclusive, Life::Static, 60_000);
+    let wait = acquire("mine", Exclusive, Lifetime::Static, 60_000);
     old.queued(numbered(other, 1, 0), wait);
 
     let mut new = restored(&mut old, times(FOUNDED, FOUNDED + DAY));
@@ -72,17 +77,17 @@ fn leases_and_static_locks_stay_and_sessions_and_waiting_claims_end() {
     assert_eq!(new.inspect("mine").holders, []);
     let gone = Answer::Refused(Refusal::SessionGone);
     assert_eq!(
-        new.ask(Client::None, Operation::KeepAlive { session }),
+        new.ask(RetryIdentity::None, Operation::KeepAlive { session }),
         gone
     );
-    let renewed = new.ask(Client::None, renew("leased", leased.fence, None));
+    let renewed = new.ask(RetryIdentity::None, renew("leased", leased.fence, None));
     assert!(matches!(renewed, Answer::Renewed { .. }), "{renewed:?}");
 }
 
 #[test]
 fn fences_and_sessions_lie_above_those_of_the_old_cluster_and_of_an_earlier_restore() {
     let mut old = founded_at(FOUNDED);
-    old.granted(Client::None, lease("before"));
+    old.granted(RetryIdentity::None, lease("before"));
     let mut first = restored(&mut old, times(FOUNDED, FOUNDED + 1));
     let mut second = restored(&mut old, times(FOUNDED, FOUNDED + 2));
     let mut highest = (Fence::default(), SessionId::new(0));
@@ -90,7 +95,7 @@ fn fences_and_sessions_lie_above_those_of_the_old_cluster_and_of_an_earlier_rest
         // The zone 1 is new in each of them.
         for (zone, name) in [(0, "a"), (0, "b"), (1, "c")] {
             world.zone = zone;
-            let fence = world.granted(Client::None, lease(name)).fence;
+            let fence = world.granted(RetryIdentity::None, lease(name)).fence;
             let session = world.session(60_000, name);
             assert!(session > highest.1);
             assert!(fence > highest.0 || zone == 1 && fence > world.machine.fence_floor);
@@ -103,13 +108,13 @@ fn fences_and_sessions_lie_above_those_of_the_old_cluster_and_of_an_earlier_rest
 /// The first server of each cluster has the same number, and numbers its commands alike.
 #[test]
 fn a_claim_that_is_repeated_with_an_old_command_id_leaves_snapshots_readable() {
-    let claim = || acquire("static", Exclusive, Life::Static, 0);
+    let claim = || acquire("static", Exclusive, Lifetime::Static, 0);
     let mut old = founded_at(FOUNDED);
     let fence = old.granted(key(1), claim()).fence;
     let mut new = restored(&mut old, times(FOUNDED, FOUNDED));
     assert_eq!(new.granted(key(1), claim()).fence, fence);
     assert_eq!(new.seq, old.seq);
-    Written::of(&mut new.machine)
+    WrittenSnapshot::of(&mut new.machine)
         .restored(Limits::default(), 1)
         .unwrap();
 }
@@ -117,7 +122,7 @@ fn a_claim_that_is_repeated_with_an_old_command_id_leaves_snapshots_readable() {
 #[test]
 fn an_older_backup_lies_above_the_restore_of_a_newer_one() {
     let mut old = founded_at(FOUNDED);
-    let older = Written::of(&mut old.machine).restored(Limits::default(), 1);
+    let older = WrittenSnapshot::of(&mut old.machine).restored(Limits::default(), 1);
     let first = successor(older.unwrap(), times(FOUNDED, FOUNDED + 2 * DAY));
     let second = successor(old.machine, times(FOUNDED + DAY, FOUNDED + 2 * DAY + 1));
     assert!(second.granted_fence() > first.granted_fence());
@@ -138,10 +143,10 @@ fn a_wrong_clock_is_refused() {
         let old = founded_at(FOUNDED).machine;
         old.succeeded_by(&genesis(2), times(FOUNDED, now)).err()
     };
-    assert_eq!(refusal(FOUNDED - 1), Some(WrongClock::Behind));
+    assert_eq!(refusal(FOUNDED - 1), Some(RestoreClockError::Behind));
     assert_eq!(refusal(FOUNDED), None);
-    assert_eq!(refusal(1 << 33), Some(WrongClock::Ahead));
-    assert_eq!(refusal(u64::MAX), Some(WrongClock::Ahead));
+    assert_eq!(refusal(1 << 33), Some(RestoreClockError::Ahead));
+    assert_eq!(refusal(u64::MAX), Some(RestoreClockError::Ahead));
 }
 
 #[test]

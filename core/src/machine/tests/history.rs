@@ -60,27 +60,31 @@ impl Follower {
         assert!(self.lost.keys().eq(&lost), "{:?}", self.lost);
     }
 
-    fn hear(&mut self, one: Transition) {
+    fn hear(&mut self, one: LockEvent) {
         assert!(one.moment > self.upto);
         let (name, what) = ((one.key, one.claim), one.what);
         let is_news = match what {
-            What::Granted | What::Waits => self.claims.insert(name, one.mode).is_none(),
-            What::Converted => self.claims.insert(name, one.mode).is_some(),
-            What::Revoked => self.claims.contains_key(&name),
-            What::Left | What::Released | What::Replaced => self.claims.remove(&name).is_some(),
+            LockEventKind::Granted | LockEventKind::Waits => {
+                self.claims.insert(name, one.mode).is_none()
+            }
+            LockEventKind::Converted => self.claims.insert(name, one.mode).is_some(),
+            LockEventKind::Revoked => self.claims.contains_key(&name),
+            LockEventKind::Left | LockEventKind::Released | LockEventKind::Replaced => {
+                self.claims.remove(&name).is_some()
+            }
             // After a lock delay, another transition tells that the lock is free.
-            What::Expired | What::Forced | What::Killed => {
+            LockEventKind::Expired | LockEventKind::Forced | LockEventKind::Killed => {
                 let was = self.claims.remove(&name);
                 was.is_some_and(|mode| one.delay_ms == 0 || self.lost.insert(name, mode).is_none())
             }
-            What::Freed => self.lost.remove(&name).is_some(),
-            What::Written => true,
+            LockEventKind::Freed => self.lost.remove(&name).is_some(),
+            LockEventKind::Written => true,
         };
         assert!(is_news, "{what:?}");
     }
 }
 
-fn last_of(world: &World, name: &str) -> Vec<Transition> {
+fn last_of(world: &World, name: &str) -> Vec<LockEvent> {
     let (name, zone) = (path(name), ZoneId::new(world.zone));
     let past = world
         .machine
@@ -88,21 +92,28 @@ fn last_of(world: &World, name: &str) -> Vec<Transition> {
     past.transitions
 }
 
-fn whats(transitions: &[Transition]) -> Vec<What> {
+fn whats(transitions: &[LockEvent]) -> Vec<LockEventKind> {
     transitions.iter().map(|one| one.what).collect()
 }
 
 #[test]
 fn the_history_of_a_lock_names_its_holder_and_the_operator_that_took_it() {
     let mut world = World::new();
-    let held = world.granted(Client::None, lease("a")).fence;
-    world.granted(Client::None, lease("b"));
+    let held = world.granted(RetryIdentity::None, lease("a")).fence;
+    world.granted(RetryIdentity::None, lease("b"));
     world.ms += 3_000;
     world.principal = "";
-    world.told(Client::None, revoke("a", held, 60_000));
-    world.told(Client::None, force("a", held));
+    world.told(RetryIdentity::None, revoke("a", held, 60_000));
+    world.told(RetryIdentity::None, force("a", held));
     let seen = last_of(&world, "a");
-    assert_eq!(whats(&seen), [What::Granted, What::Revoked, What::Forced]);
+    assert_eq!(
+        whats(&seen),
+        [
+            LockEventKind::Granted,
+            LockEventKind::Revoked,
+            LockEventKind::Forced
+        ]
+    );
     for taken in &seen[1..] {
         assert_eq!(taken.cause, Some(cause()));
         assert_eq!(taken.claim, Claim::Grant(held));
@@ -114,16 +125,16 @@ fn the_history_of_a_lock_names_its_holder_and_the_operator_that_took_it() {
 #[test]
 fn each_way_in_which_a_grant_ends_has_its_name() {
     let mut world = World::new();
-    let held = world.granted(Client::None, lease("a")).fence;
-    world.ask(Client::None, release("a", held));
-    world.granted(Client::None, delayed(2_000, lease("a")));
+    let held = world.granted(RetryIdentity::None, lease("a")).fence;
+    world.ask(RetryIdentity::None, release("a", held));
+    world.granted(RetryIdentity::None, delayed(2_000, lease("a")));
     let session = world.session(60_000, "");
-    let waits = acquire("a", Exclusive, Life::Session, 30_000);
+    let waits = acquire("a", Exclusive, Lifetime::Session, 30_000);
     world.queued(numbered(session, 1, 0), waits);
     world.pass(10_000);
     world.pass(2_000);
-    world.told(Client::None, Operation::CloseSession { session });
-    use What::{Expired, Freed, Granted, Left, Released, Waits};
+    world.told(RetryIdentity::None, Operation::CloseSession { session });
+    use LockEventKind::{Expired, Freed, Granted, Left, Released, Waits};
     let wanted = [
         Granted, Released, Granted, Waits, Expired, Freed, Left, Granted, Released,
     ];
@@ -135,16 +146,19 @@ fn each_lock_of_a_killed_session_names_the_operator() {
     let mut world = World::new();
     let session = world.session(60_000, "");
     for (seq, name) in [(1, "a"), (2, "b")] {
-        let lives = acquire(name, Exclusive, Life::Session, 0);
+        let lives = acquire(name, Exclusive, Lifetime::Session, 0);
         world.granted(numbered(session, seq, 0), lives);
     }
     world.principal = "";
     let cause = cause();
-    world.told(Client::None, kill(session));
+    world.told(RetryIdentity::None, kill(session));
     world.pass(1);
     for name in ["a", "b"] {
         let seen = last_of(&world, name);
-        assert_eq!(whats(&seen), [What::Granted, What::Killed]);
+        assert_eq!(
+            whats(&seen),
+            [LockEventKind::Granted, LockEventKind::Killed]
+        );
         assert_eq!(seen[1].cause.as_ref(), Some(&cause));
     }
 }
@@ -153,13 +167,13 @@ fn each_lock_of_a_killed_session_names_the_operator() {
 fn a_waiter_is_told_the_claims_before_it_and_the_expected_wait() {
     let mut world = World::new();
     let held = |world: &mut World, ms| {
-        let fence = world.granted(Client::None, lease("a")).fence;
+        let fence = world.granted(RetryIdentity::None, lease("a")).fence;
         world.ms += ms;
         fence
     };
     for _ in 0..3 {
         let fence = held(&mut world, 4_000);
-        world.ask(Client::None, release("a", fence));
+        world.ask(RetryIdentity::None, release("a", fence));
     }
     let fence = held(&mut world, 1_000);
     let wait = |priority| {
@@ -181,7 +195,7 @@ fn a_waiter_is_told_the_claims_before_it_and_the_expected_wait() {
     assert_eq!((seen.position, ahead), (3, vec![urgent, first]));
     // Each earlier holder had the lock for 4 s. The present one has had it for 1 s.
     assert_eq!(seen.eta_ms, Some(11_000));
-    world.told(Client::None, release("a", fence));
+    world.told(RetryIdentity::None, release("a", fence));
     assert_eq!(
         place(&world, last).unwrap().position,
         3,
@@ -198,8 +212,8 @@ fn what_has_no_room_is_forgotten_and_that_is_told() {
     });
     let begun = EventId::end_of(world.machine.applied());
     for _ in 0..3 {
-        let held = world.granted(Client::None, lease("a")).fence;
-        world.ask(Client::None, release("a", held));
+        let held = world.granted(RetryIdentity::None, lease("a")).fence;
+        world.ask(RetryIdentity::None, release("a", held));
     }
     let zone = ZoneId::new(0);
     let seen = past(&world.machine, zone, begun);
@@ -218,7 +232,7 @@ fn what_has_no_room_is_forgotten_and_that_is_told() {
     assert!(!last(2));
     // Another zone has a history of its own.
     world.zone = 1;
-    world.granted(Client::None, lease("a"));
+    world.granted(RetryIdentity::None, lease("a"));
     assert_eq!(last_of(&world, "a").len(), 1);
 }
 
@@ -226,19 +240,19 @@ fn what_has_no_room_is_forgotten_and_that_is_told() {
 #[test]
 fn a_restored_server_knows_what_came_after() {
     let mut world = World::new();
-    let held = world.granted(Client::None, lease("a")).fence;
-    let written = snapshots::Written::of(&mut world.machine);
+    let held = world.granted(RetryIdentity::None, lease("a")).fence;
+    let written = snapshots::WrittenSnapshot::of(&mut world.machine);
     let upto = EventId::end_of(world.machine.applied());
     world.machine = written.restored(Limits::default(), 1).unwrap();
     let zone = ZoneId::new(0);
     let asked = |world: &World, after| past(&world.machine, zone, after);
     assert!(asked(&world, EventId::default()).is_cut);
     assert!(!asked(&world, upto).is_cut);
-    world.ask(Client::None, release("a", held));
+    world.ask(RetryIdentity::None, release("a", held));
     let past = asked(&world, upto);
     assert_eq!(
         (whats(&past.transitions), past.is_cut),
-        (vec![What::Released], false)
+        (vec![LockEventKind::Released], false)
     );
     assert!(asked(&world, EventId::default()).is_cut);
 }
@@ -253,7 +267,7 @@ fn long_keys_take_no_more_room_than_short_ones() {
     let long = Key::from_pairs(&pairs).unwrap();
     let mut take = acquire("a", Exclusive, LEASE, 0);
     if let Operation::Acquire(acquire) = &mut take {
-        acquire.parts = Parts::one(long.clone(), Exclusive);
+        acquire.parts = LockSet::one(long.clone(), Exclusive);
     }
     let begun = EventId::end_of(world.machine.applied());
     let a_page = HISTORY_PAGE_BYTES / long.as_bytes().len();
@@ -261,10 +275,10 @@ fn long_keys_take_no_more_room_than_short_ones() {
     for _ in 0..most {
         let give = Operation::Release {
             key: long.clone(),
-            fence: world.granted(Client::None, take.clone()).fence,
+            fence: world.granted(RetryIdentity::None, take.clone()).fence,
             all: false,
         };
-        world.ask(Client::None, give);
+        world.ask(RetryIdentity::None, give);
     }
     let history = world.machine.history(ZoneId::new(0)).unwrap();
     let kept = history.after(begun).count();

@@ -20,10 +20,10 @@ fn by_operator() -> Answer {
 fn all_that_it_had_goes_to_the_next_at_once_and_its_client_is_told_why() {
     let mut world = World::new();
     let session = world.session(60_000, "host-7");
-    let held = acquire("a", Exclusive, Life::Session, 0);
+    let held = acquire("a", Exclusive, Lifetime::Session, 0);
     let fence = world.granted(numbered(session, 1, 0), held).fence;
-    let other = world.granted(Client::None, lease("b")).fence;
-    let waits = acquire("b", Exclusive, Life::Session, 60_000);
+    let other = world.granted(RetryIdentity::None, lease("b")).fence;
+    let waits = acquire("b", Exclusive, Lifetime::Session, 60_000);
     let (ticket, _) = world.queued(numbered(session, 2, 0), waits);
     let (next, _) = world.queued(key(1), acquire("a", Exclusive, LEASE, 60_000));
     world.ms += 4_000;
@@ -52,14 +52,14 @@ fn all_that_it_had_goes_to_the_next_at_once_and_its_client_is_told_why() {
     assert_eq!(world.inspect("b").holders[0].fence, other);
 
     for (client, operation) in [
-        (Client::None, Operation::KeepAlive { session }),
-        (Client::None, Operation::CloseSession { session }),
+        (RetryIdentity::None, Operation::KeepAlive { session }),
+        (RetryIdentity::None, Operation::CloseSession { session }),
         (numbered(session, 3, 0), lease("c")),
     ] {
         assert_eq!(world.ask(client, operation), by_operator());
     }
     let gone = Answer::Refused(Refusal::NoSuchSession);
-    assert_eq!(world.ask(Client::None, kill(session)), gone);
+    assert_eq!(world.ask(RetryIdentity::None, kill(session)), gone);
     // A retry gets the same answer and changes nothing.
     assert_eq!(world.ask(key(2), kill(session)), killed(session, 56_000));
 }
@@ -72,16 +72,16 @@ fn what_one_entry_has_no_room_for_is_dead_and_goes_with_the_next() {
     });
     let session = world.session(60_000, "host-7");
     for (seq, name) in [(1, "a"), (2, "b"), (3, "c")] {
-        let held = acquire(name, Exclusive, Life::Session, 0);
+        let held = acquire(name, Exclusive, Lifetime::Session, 0);
         world.granted(numbered(session, seq, 0), held);
     }
-    let (_, events) = world.told(Client::None, kill(session));
+    let (_, events) = world.told(RetryIdentity::None, kill(session));
     assert_eq!(events.len(), 2, "the session, and what there is room for");
     assert_eq!(world.machine.grants_len(), 2);
     for name in ["a", "b", "c"] {
         assert!(world.inspect(name).holders.is_empty());
     }
-    let (answer, events) = world.told(Client::None, lease("c"));
+    let (answer, events) = world.told(RetryIdentity::None, lease("c"));
     assert!(matches!(answer, Answer::Granted(_)), "{answer:?}");
     let is_lost = |event: &Event| {
         matches!(
@@ -96,7 +96,7 @@ fn what_one_entry_has_no_room_for_is_dead_and_goes_with_the_next() {
         events.iter().all(is_lost) && events.len() == 2,
         "{events:?}"
     );
-    world.ask(Client::None, lease("d"));
+    world.ask(RetryIdentity::None, lease("d"));
     assert_eq!(world.machine.sessions_len(), 0);
 }
 
@@ -105,10 +105,10 @@ fn a_session_that_is_over_or_never_was_is_not_killed() {
     let mut world = World::new();
     let session = world.session(1_000, "host-7");
     world.ms += 1_000;
-    let (answer, _) = world.told(Client::None, kill(session));
+    let (answer, _) = world.told(RetryIdentity::None, kill(session));
     assert_eq!(answer, Answer::Refused(Refusal::NoSuchSession));
     let never = SessionId::new(7);
-    let answer = world.ask(Client::None, kill(never));
+    let answer = world.ask(RetryIdentity::None, kill(never));
     assert_eq!(answer, Answer::Refused(Refusal::NoSuchSession));
 }
 
@@ -127,10 +127,10 @@ fn only_the_last_few_killed_sessions_name_their_operator() {
     let mut sessions = Vec::new();
     for _ in 0..=KILLED_TOLD_MAX {
         let session = world.session(60_000, "host-7");
-        world.told(Client::None, kill(session));
+        world.told(RetryIdentity::None, kill(session));
         sessions.push(session);
     }
-    let mut told = |session| world.ask(Client::None, Operation::KeepAlive { session });
+    let mut told = |session| world.ask(RetryIdentity::None, Operation::KeepAlive { session });
     assert_eq!(told(sessions[0]), Answer::Refused(Refusal::SessionGone));
     assert_eq!(told(sessions[1]), by_operator());
 }

@@ -1,6 +1,6 @@
 //! Limits: how many claims with some pairs hold at once.
 
-use super::snapshots::Written;
+use super::snapshots::WrittenSnapshot;
 use super::*;
 use crate::machine::limit::LimitView;
 use crate::protocol::answer::{LimitFull, Table};
@@ -28,7 +28,7 @@ fn claim_of(text: &str, n: u32, names: &[&str], wait_ms: u64) -> Acquire {
     let key = pairs(text).limited(n).unwrap();
     let named = names.iter().map(|name| (path(name), Exclusive));
     let all = named.chain([(key, Shared)]);
-    let parts = Parts::new(all.map(|(key, mode)| Part { key, mode }).collect());
+    let parts = LockSet::new(all.map(|(key, mode)| Part { key, mode }).collect());
     Acquire {
         wait_ms,
         holder: Bytes::from_static(b"h"),
@@ -59,12 +59,12 @@ pub(super) fn offers(events: &[Event]) -> Vec<TicketId> {
 
 impl World {
     pub(super) fn limit(&mut self, name: &str, group: &str, max: u32) {
-        let answer = self.ask(Client::None, set(name, group, Some(max)));
+        let answer = self.ask(RetryIdentity::None, set(name, group, Some(max)));
         assert!(matches!(answer, Answer::LimitSet { .. }), "{answer:?}");
     }
 
     pub(super) fn refusal_of(&mut self, operation: Operation) -> Refusal {
-        match self.ask(Client::None, operation) {
+        match self.ask(RetryIdentity::None, operation) {
             Answer::Refused(refusal) => refusal,
             other => panic!("{other:?}"),
         }
@@ -78,7 +78,10 @@ impl World {
     }
 
     pub(super) fn confirmed(&mut self, ticket: TicketId) -> Granted {
-        match self.told(Client::None, Operation::Confirm { ticket }).0 {
+        match self
+            .told(RetryIdentity::None, Operation::Confirm { ticket })
+            .0
+        {
             Answer::Granted(grant) => grant,
             other => panic!("{other:?}"),
         }
@@ -87,7 +90,9 @@ impl World {
     /// Continues with a machine that was restored from a snapshot of this one.
     pub(super) fn restart(&mut self) {
         let (limits, before) = (self.machine.limits, self.machine.state_hash());
-        self.machine = Written::of(&mut self.machine).restored(limits, 7).unwrap();
+        self.machine = WrittenSnapshot::of(&mut self.machine)
+            .restored(limits, 7)
+            .unwrap();
         assert_eq!(self.machine.state_hash(), before);
         assert_eq!(self.machine.audit(), Ok(()));
     }
@@ -95,7 +100,7 @@ impl World {
     fn limit_seen(&self, name: &str) -> LimitView {
         let limit = self.machine.rules.get(ZoneId::new(0), name).unwrap();
         let views = alloc::vec![LimitView::unused(limit)];
-        let mut count = limit::LimitUse::new(ZoneId::new(0), views, Some(name));
+        let mut count = limit::LimitUsageScan::new(ZoneId::new(0), views, Some(name));
         ReadBudget::unlimited(|budget| count.resume(&self.machine, budget)).remove(0)
     }
 }
@@ -107,17 +112,17 @@ const API: &str = r#"repo="api""#;
 fn a_limit_counts_each_value_separately_and_says_what_stops_a_claim() {
     let mut world = World::new();
     world.limit("per-repo", "repo", 2);
-    let first = world.granted(Client::None, job(r#"repo="web", user="ann""#));
-    world.granted(Client::None, job(r#"repo="web", user="bob""#));
-    world.granted(Client::None, job(API));
-    world.granted(Client::None, job(r#"user="ann""#));
+    let first = world.granted(RetryIdentity::None, job(r#"repo="web", user="ann""#));
+    world.granted(RetryIdentity::None, job(r#"repo="web", user="bob""#));
+    world.granted(RetryIdentity::None, job(API));
+    world.granted(RetryIdentity::None, job(r#"user="ann""#));
     let refusal = world.refusal_of(job(WEB));
     let text = r#"limit per-repo allows 2 at once for {repo="web"}; in use: 2"#;
     assert_eq!(refusal.to_string(), text);
     assert_eq!(refusal.into_holders().len(), 2);
     assert_eq!(first.parts.count(), 1, "a client learns of no counter");
-    world.ask(Client::None, give_back(&first));
-    world.granted(Client::None, job(WEB));
+    world.ask(RetryIdentity::None, give_back(&first));
+    world.granted(RetryIdentity::None, job(WEB));
 }
 
 #[test]
@@ -126,9 +131,9 @@ fn a_claim_takes_all_of_its_limits_and_locks_or_nothing() {
     world.limit("rule1", "key1, key2", 3);
     world.limit("rule2", r#""other key""#, 1);
     let both = r#"key1="string1", key2="string2", "other key"="string3""#;
-    world.granted(Client::None, job(r#""other key"="string3""#));
+    world.granted(RetryIdentity::None, job(r#""other key"="string3""#));
     assert_eq!(world.stopped_by(job(both)).limit(), "rule2");
-    world.granted(Client::None, lease("db"));
+    world.granted(RetryIdentity::None, lease("db"));
     let with_lock = claim_of(r#"key1="string1", key2="string2""#, 1, &["db"], 0);
     let refusal = world.refusal_of(Operation::Acquire(with_lock));
     assert!(matches!(refusal, Refusal::Held { by } if by.len() == 1));
@@ -140,14 +145,14 @@ fn several_permits_fit_as_a_whole() {
     let mut world = World::new();
     world.limit("cores", "repo", 5);
     let cores = |n, wait_ms| Operation::Acquire(claim_of(WEB, n, &[], wait_ms));
-    world.granted(Client::None, cores(3, 0));
+    world.granted(RetryIdentity::None, cores(3, 0));
     assert_eq!(world.stopped_by(cores(3, 0)).used, 3);
     assert_eq!(
         world.stopped_by(cores(6, 1000)).max,
         5,
         "it would never fit"
     );
-    world.queued(Client::None, cores(3, 1000));
+    world.queued(RetryIdentity::None, cores(3, 1000));
     world.stopped_by(cores(1, 0)); // a small claim does not pass a large one
 }
 
@@ -169,7 +174,7 @@ fn a_waiting_claim_follows_a_resize_of_its_lock() {
             (path("pool"), permits(n)),
             (pairs(WEB).limited(1).unwrap(), Shared),
         ];
-        let parts = Parts::new(parts.map(|(key, mode)| Part { key, mode }).into());
+        let parts = LockSet::new(parts.map(|(key, mode)| Part { key, mode }).into());
         Operation::Acquire(Acquire {
             wait_ms: 60_000,
             ..Acquire::of(parts.unwrap(), LEASE)
@@ -179,14 +184,17 @@ fn a_waiting_claim_follows_a_resize_of_its_lock() {
         let key = key.clone();
         Operation::Resize { key, capacity }
     };
-    world.granted(Client::None, claim(3));
-    let [small, large] = [1, 3].map(|n| world.queued(Client::None, claim(n)).0);
-    assert_eq!(world.told(Client::None, resize(2)).1, []);
-    assert_eq!(offers(&world.told(Client::None, resize(4)).1), [small]);
+    world.granted(RetryIdentity::None, claim(3));
+    let [small, large] = [1, 3].map(|n| world.queued(RetryIdentity::None, claim(n)).0);
+    assert_eq!(world.told(RetryIdentity::None, resize(2)).1, []);
+    assert_eq!(
+        offers(&world.told(RetryIdentity::None, resize(4)).1),
+        [small]
+    );
     world.confirmed(small);
     world.restart();
     let refused = Answer::Refused(Refusal::HasCapacity { capacity: 2 });
-    let (_, events) = world.told(Client::None, resize(2));
+    let (_, events) = world.told(RetryIdentity::None, resize(2));
     assert_eq!(ends(&events), [(large, refused)]);
 }
 
@@ -197,10 +205,10 @@ fn all_matching_overrides_count_instead_of_their_limit() {
     world.limit("per-repo/web", WEB, 3);
     world.limit("per-repo/ann", r#"user="ann""#, 2);
     let anns = r#"repo="web", user="ann""#;
-    world.granted(Client::None, job(anns));
-    world.granted(Client::None, job(anns));
+    world.granted(RetryIdentity::None, job(anns));
+    world.granted(RetryIdentity::None, job(anns));
     assert_eq!(world.stopped_by(job(anns)).limit(), "per-repo/ann");
-    world.granted(Client::None, job(WEB));
+    world.granted(RetryIdentity::None, job(WEB));
     assert_eq!(world.stopped_by(job(WEB)).limit(), "per-repo/web");
     let rows = world.machine.limits_of(ZoneId::new(0), &pairs(anns));
     let rows = rows.unwrap().into_iter();
@@ -213,16 +221,19 @@ fn all_matching_overrides_count_instead_of_their_limit() {
         "per-repo/web false 3",
     ];
     assert_eq!(rows, expected);
-    let removed = world.ask(Client::None, remove("per-repo"));
+    let removed = world.ask(RetryIdentity::None, remove("per-repo"));
     assert_eq!(removed, Answer::LimitRemoved { overrides: 2 });
-    world.granted(Client::None, job(WEB));
+    world.granted(RetryIdentity::None, job(WEB));
 }
 
 #[test]
 fn names_and_groups_are_unique_in_a_zone() {
     let mut world = World::new();
     world.limit("builds", r#"user, kind="build""#, 1);
-    let again = world.ask(Client::None, set("builds", r#"kind="build",user"#, None));
+    let again = world.ask(
+        RetryIdentity::None,
+        set("builds", r#"kind="build",user"#, None),
+    );
     assert_eq!(again, Answer::LimitSet { is_new: false });
     let by = "builds".into();
     let refused = [
@@ -251,17 +262,17 @@ fn a_claim_that_waits_for_one_limit_holds_back_no_claim_elsewhere() {
     world.limit("all", r#"kind="build""#, 2);
     world.limit("per-repo", "repo", 1);
     let [web, api] = [WEB, API].map(|repo| format!(r#"kind="build", {repo}"#));
-    let running = world.granted(Client::None, job(&web));
+    let running = world.granted(RetryIdentity::None, job(&web));
     let with_lock = Operation::Acquire(claim_of(&web, 1, &["db"], 60_000));
-    let (ticket, _) = world.queued(Client::None, with_lock);
-    let other = world.granted(Client::None, job(&api));
-    let db = world.granted(Client::None, lease("db"));
+    let (ticket, _) = world.queued(RetryIdentity::None, with_lock);
+    let other = world.granted(RetryIdentity::None, job(&api));
+    let db = world.granted(RetryIdentity::None, lease("db"));
     // Its repository has room, but it moves on to wait for the lock.
-    assert_eq!(world.told(Client::None, give_back(&running)).1, []);
+    assert_eq!(world.told(RetryIdentity::None, give_back(&running)).1, []);
     assert_eq!(world.inspect("db").waiting, 1);
     world.restart();
-    world.ask(Client::None, give_back(&other));
-    let (_, events) = world.told(Client::None, give_back(&db));
+    world.ask(RetryIdentity::None, give_back(&other));
+    let (_, events) = world.told(RetryIdentity::None, give_back(&db));
     assert_eq!(offers(&events), [ticket]);
     world.stopped_by(job(&web)); // the offer reserves its permits
     world.restart();
@@ -275,14 +286,17 @@ fn a_claim_keeps_its_age_when_it_moves_to_another_queue() {
     let mut world = World::new();
     world.limit("per-repo", "repo", 1);
     world.limit("per-user", "user", 1);
-    let repo = world.granted(Client::None, job(WEB));
-    let user = world.granted(Client::None, job(r#"user="ann""#));
-    let (older, _) = world.queued(Client::None, waiting_job(r#"repo="web", user="ann""#));
+    let repo = world.granted(RetryIdentity::None, job(WEB));
+    let user = world.granted(RetryIdentity::None, job(r#"user="ann""#));
+    let (older, _) = world.queued(
+        RetryIdentity::None,
+        waiting_job(r#"repo="web", user="ann""#),
+    );
     world.ms += 1;
-    world.queued(Client::None, waiting_job(r#"user="ann""#));
-    world.ask(Client::None, give_back(&repo));
+    world.queued(RetryIdentity::None, waiting_job(r#"user="ann""#));
+    world.ask(RetryIdentity::None, give_back(&repo));
     assert_eq!(
-        offers(&world.told(Client::None, give_back(&user)).1),
+        offers(&world.told(RetryIdentity::None, give_back(&user)).1),
         [older]
     );
 }
@@ -290,20 +304,20 @@ fn a_claim_keeps_its_age_when_it_moves_to_another_queue() {
 #[test]
 fn limits_are_looked_up_at_the_grant() {
     let mut world = World::new();
-    let early = world.granted(Client::None, job(WEB));
+    let early = world.granted(RetryIdentity::None, job(WEB));
     world.limit("per-repo", "repo", 2);
-    let running = [(); 2].map(|()| world.granted(Client::None, job(WEB)));
+    let running = [(); 2].map(|()| world.granted(RetryIdentity::None, job(WEB)));
     let seen = world.limit_seen("per-repo");
     assert_eq!((seen.used, seen.uncounted), (2, Some(1)));
-    let (ticket, _) = world.queued(Client::None, waiting_job(WEB));
+    let (ticket, _) = world.queued(RetryIdentity::None, waiting_job(WEB));
     world.limit("per-repo", "repo", 1);
-    world.ask(Client::None, give_back(&early));
-    world.ask(Client::None, give_back(&running[0])); // it does not fit the smaller maximum
-    let (_, events) = world.told(Client::None, set("per-repo/web", WEB, Some(1)));
+    world.ask(RetryIdentity::None, give_back(&early));
+    world.ask(RetryIdentity::None, give_back(&running[0])); // it does not fit the smaller maximum
+    let (_, events) = world.told(RetryIdentity::None, set("per-repo/web", WEB, Some(1)));
     assert_eq!(offers(&events), [ticket]);
     world.confirmed(ticket);
-    let (denied, _) = world.queued(Client::None, waiting_job(WEB));
-    let (_, events) = world.told(Client::None, set("per-repo/web", WEB, Some(0)));
+    let (denied, _) = world.queued(RetryIdentity::None, waiting_job(WEB));
+    let (_, events) = world.told(RetryIdentity::None, set("per-repo/web", WEB, Some(0)));
     let ended = ends(&events);
     assert!(matches!(ended[..], [(id, Answer::Refused(Refusal::Limited { .. }))] if id == denied));
 }
@@ -312,10 +326,10 @@ fn limits_are_looked_up_at_the_grant() {
 fn a_removed_limit_lets_its_claims_in() {
     let mut world = World::new();
     world.limit("per-repo", "repo", 1);
-    world.granted(Client::None, job(WEB));
-    let waiting = [(); 2].map(|()| world.queued(Client::None, waiting_job(WEB)).0);
+    world.granted(RetryIdentity::None, job(WEB));
+    let waiting = [(); 2].map(|()| world.queued(RetryIdentity::None, waiting_job(WEB)).0);
     assert_eq!(
-        offers(&world.told(Client::None, remove("per-repo")).1),
+        offers(&world.told(RetryIdentity::None, remove("per-repo")).1),
         waiting
     );
 }
@@ -324,18 +338,18 @@ fn a_removed_limit_lets_its_claims_in() {
 fn permits_come_back_when_a_lease_or_an_offer_ends() {
     let mut world = World::new();
     world.limit("per-repo", "repo", 1);
-    world.granted(Client::None, job(WEB));
+    world.granted(RetryIdentity::None, job(WEB));
     let (ticket, _) = world.queued(key(1), waiting_job(WEB));
     assert_eq!(offers(&world.pass(10_000)), [ticket]);
     assert_eq!(world.pass(OFFER_MS), [Event::PassedOver { ticket }]);
-    let other = world.granted(Client::None, job(WEB));
+    let other = world.granted(RetryIdentity::None, job(WEB));
     // Its client is back, and has to wait again.
     assert!(matches!(
         world.ask(key(1), waiting_job(WEB)),
         Answer::Queued { .. }
     ));
     assert_eq!(
-        offers(&world.told(Client::None, give_back(&other)).1),
+        offers(&world.told(RetryIdentity::None, give_back(&other)).1),
         [ticket]
     );
 }
@@ -347,11 +361,11 @@ fn an_expired_holder_stops_no_claim_although_the_entry_had_no_room_to_remove_it(
         ..Limits::default()
     });
     world.limit("per-repo", "repo", 1);
-    world.granted(Client::None, lease("first"));
-    world.granted(Client::None, job(r#"repo="web", user="ann""#));
+    world.granted(RetryIdentity::None, lease("first"));
+    world.granted(RetryIdentity::None, job(r#"repo="web", user="ann""#));
     world.ms += 10_000;
     assert!(matches!(
-        world.told(Client::None, job(WEB)).0,
+        world.told(RetryIdentity::None, job(WEB)).0,
         Answer::Granted(_)
     ));
 }
@@ -360,11 +374,11 @@ fn an_expired_holder_stops_no_claim_although_the_entry_had_no_room_to_remove_it(
 fn no_command_gets_around_a_limit() {
     let mut world = World::new();
     world.limit("per-repo", "repo", 1);
-    let grant = world.granted(Client::None, job(WEB));
-    let db = world.granted(Client::None, lease("db"));
+    let grant = world.granted(RetryIdentity::None, job(WEB));
+    let db = world.granted(RetryIdentity::None, lease("db"));
     let counter = pairs(r#"_limit="per-repo", repo="web""#);
     let permits = Mode::Permits { n: 1, capacity: 1 };
-    let parts = Parts::one(counter.clone(), permits);
+    let parts = LockSet::one(counter.clone(), permits);
     let (fence, wait_ms, any) = (grant.fence, 0, Some(0));
     let invalid = [
         Operation::Acquire(Acquire::of(parts.clone(), LEASE)),
@@ -393,10 +407,10 @@ fn no_command_gets_around_a_limit() {
         ));
     }
     let (ticket, _) = world.queued(
-        Client::None,
+        RetryIdentity::None,
         Operation::Acquire(claim_of(API, 1, &["db"], 9000)),
     );
-    world.granted(Client::None, job(API));
+    world.granted(RetryIdentity::None, job(API));
     let refusal = world.refusal_of(transfer("db", db.fence, ticket));
     assert_eq!(refusal, Refusal::NoSuchTicket);
 }
@@ -410,7 +424,7 @@ fn limits_have_bounds() {
     let names: Vec<String> = (0..64).map(|n| format!("n{n}")).collect();
     names.iter().for_each(|name| world.limit(name, name, 9));
     let all = names.join("=1u8, ") + "=1u8";
-    world.granted(Client::None, job(&all));
+    world.granted(RetryIdentity::None, job(&all));
     world.restart();
     world.limit("last", "n1, n2", 9);
     let quota = |what| Refusal::Quota { what };
@@ -424,11 +438,11 @@ fn limits_have_bounds() {
 #[test]
 fn a_cluster_without_limits_and_items_writes_the_same_snapshots_as_before() {
     let mut world = World::at(Level::IN_TIME, Limits::default());
-    let version = |world: &mut World| Written::of(&mut world.machine).bytes()[0];
+    let version = |world: &mut World| WrittenSnapshot::of(&mut world.machine).bytes()[0];
     assert_eq!(version(&mut world), 11);
     world.limit("per-repo", "repo", 1);
     assert_eq!(version(&mut world), 12);
-    world.ask(Client::None, remove("per-repo"));
+    world.ask(RetryIdentity::None, remove("per-repo"));
     assert_eq!(version(&mut world), 11);
 }
 

@@ -16,7 +16,7 @@ fn held(world: &World, name: &str) -> Option<Fence> {
 fn a_claim_holds_all_of_its_keys_under_one_fence() {
     let mut world = World::new();
     let grant = world.granted(
-        Client::None,
+        RetryIdentity::None,
         claim(&[("c", Exclusive), ("a", Shared), ("b", Exclusive)], 0),
     );
     let keys = ["a", "b", "c"].map(path);
@@ -32,13 +32,16 @@ fn a_claim_holds_all_of_its_keys_under_one_fence() {
     assert_eq!(world.inspect("a").holders[0].mode, Shared);
     assert_eq!(world.inspect("b").holders[0].mode, Exclusive);
     // Any key of the grant identifies it, and a release frees all of its locks.
-    world.ask(Client::None, renew("c", grant.fence, Some(60_000)));
+    world.ask(RetryIdentity::None, renew("c", grant.fence, Some(60_000)));
     let released = Answer::Released {
         fence: grant.fence,
         already: false,
         entered: 0,
     };
-    assert_eq!(world.ask(Client::None, release("b", grant.fence)), released);
+    assert_eq!(
+        world.ask(RetryIdentity::None, release("b", grant.fence)),
+        released
+    );
     assert_eq!(world.machine.locks_len(), 0);
     assert_eq!(world.machine.grants_len(), 0);
 }
@@ -46,16 +49,16 @@ fn a_claim_holds_all_of_its_keys_under_one_fence() {
 #[test]
 fn a_key_that_is_not_its_own_does_not_name_a_claim() {
     let mut world = World::new();
-    let other = world.granted(Client::None, lease("c")).fence;
-    let fence = world.granted(Client::None, claim(&AB, 0)).fence;
+    let other = world.granted(RetryIdentity::None, lease("c")).fence;
+    let fence = world.granted(RetryIdentity::None, claim(&AB, 0)).fence;
     let already = Answer::Released {
         fence,
         already: true,
         entered: 0,
     };
-    assert_eq!(world.ask(Client::None, release("c", fence)), already);
+    assert_eq!(world.ask(RetryIdentity::None, release("c", fence)), already);
     assert_eq!(
-        world.ask(Client::None, renew("c", fence, None)),
+        world.ask(RetryIdentity::None, renew("c", fence, None)),
         Answer::Refused(Refusal::NotHeld)
     );
     assert_eq!(held(&world, "a"), Some(fence));
@@ -65,8 +68,8 @@ fn a_key_that_is_not_its_own_does_not_name_a_claim() {
 #[test]
 fn half_of_a_claim_is_not_taken() {
     let mut world = World::new();
-    let b = world.granted(Client::None, lease("b")).fence;
-    let answer = world.ask(Client::None, claim(&AB, 0));
+    let b = world.granted(RetryIdentity::None, lease("b")).fence;
+    let answer = world.ask(RetryIdentity::None, claim(&AB, 0));
     assert_eq!(answer, Answer::Refused(held_by(b, Exclusive)));
     assert_eq!(held(&world, "a"), None);
     assert_eq!(world.machine.locks_len(), 1);
@@ -76,18 +79,18 @@ fn half_of_a_claim_is_not_taken() {
 fn a_claim_that_waits_blocks_each_of_its_queues() {
     let mut world = World::new();
     let session = world.session(100_000, "");
-    let b = world.granted(Client::None, lease("b")).fence;
+    let b = world.granted(RetryIdentity::None, lease("b")).fence;
     let (both, position) = world.queued(numbered(session, 1, 0), claim(&AB, 60_000));
     assert_eq!(position, 1);
     // `a` is free, but reserved for the claim that waits for both.
-    let answer = world.ask(Client::None, lease("a"));
+    let answer = world.ask(RetryIdentity::None, lease("a"));
     assert_eq!(answer, Answer::Refused(Refusal::Held { by: Vec::new() }));
     let (later, position) = world.queued(
         numbered(session, 2, 0),
         acquire("a", Exclusive, LEASE, 60_000),
     );
     assert_eq!(position, 2);
-    let (_, events) = world.told(Client::None, release("b", b));
+    let (_, events) = world.told(RetryIdentity::None, release("b", b));
     let ends = ends(&events);
     assert_eq!(ends.len(), 1);
     assert_eq!(ends[0].0, both);
@@ -95,7 +98,7 @@ fn a_claim_that_waits_blocks_each_of_its_queues() {
         panic!("granted")
     };
     assert_eq!(grant.parts, parts(&AB));
-    let (_, events) = world.told(Client::None, release("a", grant.fence));
+    let (_, events) = world.told(RetryIdentity::None, release("a", grant.fence));
     assert_eq!(super::ends(&events)[0].0, later);
 }
 
@@ -104,7 +107,7 @@ fn a_claim_that_waits_blocks_each_of_its_queues() {
 fn a_claim_that_leaves_wakes_all_of_its_queues() {
     let mut world = World::new();
     let session = world.session(100_000, "");
-    world.granted(Client::None, acquire("b", Shared, LEASE, 0));
+    world.granted(RetryIdentity::None, acquire("b", Shared, LEASE, 0));
     let (both, _) = world.queued(
         numbered(session, 1, 0),
         claim(&[("a", Shared), ("b", Exclusive)], 60_000),
@@ -125,7 +128,7 @@ fn a_claim_that_leaves_wakes_all_of_its_queues() {
 fn a_granted_claim_unblocks_those_behind_it_in_its_other_queues() {
     let mut world = World::new();
     let session = world.session(100_000, "");
-    let a = world.granted(Client::None, lease("a")).fence;
+    let a = world.granted(RetryIdentity::None, lease("a")).fence;
     let wait = |names: &[(&str, Mode)]| claim(names, 60_000);
     let all = [
         wait(&[("a", Shared), ("b", Shared)]),
@@ -137,7 +140,7 @@ fn a_granted_claim_unblocks_those_behind_it_in_its_other_queues() {
         .zip(all)
         .map(|(seq, claim)| world.queued(numbered(session, seq, 0), claim).0)
         .collect();
-    let (_, events) = world.told(Client::None, release("a", a));
+    let (_, events) = world.told(RetryIdentity::None, release("a", a));
     let ended: Vec<TicketId> = ends(&events).iter().map(|end| end.0).collect();
     assert_eq!(
         ended,
@@ -149,13 +152,13 @@ fn a_granted_claim_unblocks_those_behind_it_in_its_other_queues() {
 #[test]
 fn a_claim_is_offered_and_confirmed_as_a_whole() {
     let mut world = World::new();
-    let a = world.granted(Client::None, lease("a")).fence;
-    let (ticket, _) = world.queued(Client::None, claim(&AB, 60_000));
-    let (_, events) = world.told(Client::None, release("a", a));
+    let a = world.granted(RetryIdentity::None, lease("a")).fence;
+    let (ticket, _) = world.queued(RetryIdentity::None, claim(&AB, 60_000));
+    let (_, events) = world.told(RetryIdentity::None, release("a", a));
     assert_eq!(events, [Event::Offered { ticket }]);
-    let answer = world.ask(Client::None, lease("b"));
+    let answer = world.ask(RetryIdentity::None, lease("b"));
     assert_eq!(answer, Answer::Refused(Refusal::Held { by: Vec::new() }));
-    let (answer, _) = world.told(Client::None, Operation::Confirm { ticket });
+    let (answer, _) = world.told(RetryIdentity::None, Operation::Confirm { ticket });
     let Answer::Granted(grant) = answer else {
         panic!("{answer:?}")
     };
@@ -167,7 +170,7 @@ fn a_claim_is_offered_and_confirmed_as_a_whole() {
 #[test]
 fn a_claim_is_lost_as_a_whole() {
     let mut world = World::new();
-    let fence = world.granted(Client::None, claim(&AB, 0)).fence;
+    let fence = world.granted(RetryIdentity::None, claim(&AB, 0)).fence;
     let lost = Event::Lost {
         zone: ZoneId::new(0),
         keys: ["a", "b"].map(path).to_vec(),
@@ -213,16 +216,19 @@ fn limits_count_keys() {
         ..Limits::default()
     });
     let quota = |what| Answer::Refused(Refusal::Quota { what });
-    world.granted(Client::None, claim(&AB, 0));
+    world.granted(RetryIdentity::None, claim(&AB, 0));
     let three = claim(&[AB[0], AB[1], ("c", Exclusive)], 0);
     let two = claim(&[("c", Exclusive), ("d", Exclusive)], 0);
-    assert_eq!(world.ask(Client::None, two), quota(answer::Table::Locks));
-    world.granted(Client::None, lease("c"));
+    assert_eq!(
+        world.ask(RetryIdentity::None, two),
+        quota(answer::Table::Locks)
+    );
+    world.granted(RetryIdentity::None, lease("c"));
     world.pass(10_000);
-    let fence = world.granted(Client::None, three).fence;
-    world.ask(Client::None, release("a", fence));
-    world.granted(Client::None, lease("a"));
-    let answer = world.ask(Client::None, claim(&AB, 1000));
+    let fence = world.granted(RetryIdentity::None, three).fence;
+    world.ask(RetryIdentity::None, release("a", fence));
+    world.granted(RetryIdentity::None, lease("a"));
+    let answer = world.ask(RetryIdentity::None, claim(&AB, 1000));
     assert_eq!(answer, quota(answer::Table::Tickets));
 }
 
@@ -233,9 +239,12 @@ fn the_room_of_an_entry_is_counted_in_keys() {
         expiry_batch: 3,
         ..Limits::default()
     });
-    world.granted(Client::None, claim(&AB, 0));
-    world.granted(Client::None, claim(&[("c", Shared), ("d", Shared)], 0));
-    world.granted(Client::None, lease("e"));
+    world.granted(RetryIdentity::None, claim(&AB, 0));
+    world.granted(
+        RetryIdentity::None,
+        claim(&[("c", Shared), ("d", Shared)], 0),
+    );
+    world.granted(RetryIdentity::None, lease("e"));
     assert_eq!(
         world.pass(10_000).len(),
         2,

@@ -14,7 +14,7 @@ fn write(name: &str, value: &'static [u8]) -> Write {
 }
 
 fn written(world: &mut World, write: Write) -> Version {
-    match world.ask(Client::None, Operation::Write(write)) {
+    match world.ask(RetryIdentity::None, Operation::Write(write)) {
         Answer::Written { version } => version,
         answer => panic!("{answer:?}"),
     }
@@ -32,13 +32,13 @@ fn value(world: &World, name: &str) -> Option<(Bytes, Fence)> {
 #[test]
 fn metadata_stays_when_the_holder_changes() {
     let mut world = World::new();
-    let fence = world.granted(Client::None, lease("a")).fence;
+    let fence = world.granted(RetryIdentity::None, lease("a")).fence;
     let with_token = Write {
         fence: Some(fence),
         ..write("a", b"10 %")
     };
     written(&mut world, with_token.clone());
-    world.ask(Client::None, release("a", fence));
+    world.ask(RetryIdentity::None, release("a", fence));
     let expected = Some((Bytes::from_static(b"10 %"), fence));
     assert_eq!(value(&world, "a"), expected);
     assert_eq!(
@@ -47,9 +47,9 @@ fn metadata_stays_when_the_holder_changes() {
         "the lock has no holder and no waiter"
     );
     // A former holder can no longer write. The present one can.
-    let refused = world.ask(Client::None, Operation::Write(with_token));
+    let refused = world.ask(RetryIdentity::None, Operation::Write(with_token));
     assert_eq!(refused, Answer::Refused(Refusal::NotHeld));
-    let next = world.granted(Client::None, lease("a")).fence;
+    let next = world.granted(RetryIdentity::None, lease("a")).fence;
     let second = Write {
         fence: Some(next),
         ..write("a", b"20 %")
@@ -69,7 +69,10 @@ fn two_writers_do_not_undo_each_other() {
         ..write("a", b"x")
     };
     let first = written(&mut world, after(Version::default()));
-    let refused = world.ask(Client::None, Operation::Write(after(Version::default())));
+    let refused = world.ask(
+        RetryIdentity::None,
+        Operation::Write(after(Version::default())),
+    );
     assert_eq!(
         refused,
         Answer::Refused(Refusal::VersionMoved { now: first })
@@ -114,7 +117,7 @@ fn a_zone_has_room_for_so_much() {
         value: Some(long),
         ..write("b", b"")
     };
-    let refused = world.ask(Client::None, Operation::Write(too_much));
+    let refused = world.ask(RetryIdentity::None, Operation::Write(too_much));
     let what = answer::Table::Cards;
     assert_eq!(refused, Answer::Refused(Refusal::Quota { what }));
     written(&mut world, write("b", b"1"));
@@ -124,7 +127,7 @@ fn a_zone_has_room_for_so_much() {
 #[test]
 fn taints_exclude_claims_that_do_not_tolerate_them() {
     let mut world = World::new();
-    let fence = world.granted(Client::None, lease("a")).fence;
+    let fence = world.granted(RetryIdentity::None, lease("a")).fence;
     let (waits, _) = world.queued(key(1), acquire("a", Exclusive, LEASE, 60_000));
     let taints = tags("broken");
     let tainted = Write {
@@ -138,20 +141,20 @@ fn taints_exclude_claims_that_do_not_tolerate_them() {
     for wait_ms in [0, 60_000] {
         let claim = claim(&[("a", Exclusive), ("b", Shared)], wait_ms);
         assert_eq!(
-            world.ask(Client::None, claim),
+            world.ask(RetryIdentity::None, claim),
             Answer::Refused(tainted.clone())
         );
     }
     // A claim that waits already keeps its position, and a claim that tolerates the taint gets the
     // lock.
-    let (_, events) = world.told(Client::None, release("a", fence));
+    let (_, events) = world.told(RetryIdentity::None, release("a", fence));
     assert!(events.contains(&Event::Offered { ticket: waits }));
     world.told(key(2), Operation::Cancel { ticket: waits });
     let Operation::Acquire(mut tolerant) = lease("a") else {
         panic!("a claim")
     };
     tolerant.tolerates = taints;
-    world.granted(Client::None, Operation::Acquire(tolerant));
+    world.granted(RetryIdentity::None, Operation::Acquire(tolerant));
 }
 
 #[test]
@@ -172,41 +175,41 @@ fn of_any_lock_the_tainted_ones_are_left_out() {
         })
     };
     written(&mut world, taint("a"));
-    let last = world.granted(Client::None, any(&["a", "b", "c"], 2));
+    let last = world.granted(RetryIdentity::None, any(&["a", "b", "c"], 2));
     assert_eq!(last.key(), &path("c"), "the start counts tainted locks too");
-    let grant = world.granted(Client::None, any(&["a", "b"], 0));
+    let grant = world.granted(RetryIdentity::None, any(&["a", "b"], 0));
     assert_eq!(grant.key(), &path("b"));
     written(&mut world, taint("b"));
-    let refused = world.ask(Client::None, any(&["a", "b"], 0));
+    let refused = world.ask(RetryIdentity::None, any(&["a", "b"], 0));
     assert!(matches!(refused, Answer::Refused(Refusal::Tainted { .. })));
 }
 
 #[test]
 fn a_static_lock_may_have_an_end() {
     let mut world = World::new();
-    let fixed = acquire("a", Exclusive, Life::Fixed { ms: 90_000 }, 0);
-    let grant = world.granted(Client::None, fixed);
+    let fixed = acquire("a", Exclusive, Lifetime::Fixed { ms: 90_000 }, 0);
+    let grant = world.granted(RetryIdentity::None, fixed);
     assert_eq!(
         (grant.life, grant.remaining_ms),
-        (Life::Static, Some(90_000))
+        (Lifetime::Static, Some(90_000))
     );
     let fence = grant.fence;
     for operation in [renew("a", fence, None), revoke("a", fence, 0)] {
-        let refused = world.ask(Client::None, operation);
+        let refused = world.ask(RetryIdentity::None, operation);
         assert_eq!(refused, Answer::Refused(Refusal::NotLeased));
     }
     world.pass(89_000);
     assert_eq!(world.inspect("a").holders.len(), 1);
     let events = world.pass(1_001);
     assert!(matches!(&*events, [Event::Lost { fence: lost, .. }] if *lost == fence));
-    world.granted(Client::None, lease("a"));
+    world.granted(RetryIdentity::None, lease("a"));
 }
 
 #[test]
 fn a_grant_writes_the_value_of_its_claim_in_the_same_entry() {
     let (zone, key) = (ZoneId::new(0), Key::from_path("leader").unwrap());
     let campaign = |value: &'static str| {
-        let parts = Parts::one(key.clone(), Exclusive).with_value(Some(value.into()));
+        let parts = LockSet::one(key.clone(), Exclusive).with_value(Some(value.into()));
         let claim = Acquire::of(parts, LEASE);
         Operation::Acquire(Acquire {
             wait_ms: 60_000,
@@ -220,13 +223,13 @@ fn a_grant_writes_the_value_of_its_claim_in_the_same_entry() {
         (card.version, card.value)
     };
     let mut world = World::new();
-    let first = world.granted(Client::None, campaign("ann"));
+    let first = world.granted(RetryIdentity::None, campaign("ann"));
     let session = world.session(60_000, "bob");
     world.ask(numbered(session, 1, 0), campaign("bob"));
     world.restart();
     let before = announced(&world);
     let (key, fence, all) = (key.clone(), first.fence, false);
-    world.told(Client::None, Operation::Release { key, fence, all });
+    world.told(RetryIdentity::None, Operation::Release { key, fence, all });
     let after = announced(&world);
     assert_eq!((before.1, after.1), ("ann".into(), "bob".into()));
     assert!(before.0 < after.0);

@@ -6,15 +6,15 @@ use crate::protocol::command::Write;
 
 fn pass(world: &mut World, fence: Option<Fence>) -> Answer {
     let key = path("a");
-    world.ask(Client::None, Operation::Pass { key, fence })
+    world.ask(RetryIdentity::None, Operation::Pass { key, fence })
 }
 
 #[test]
 fn what_passed_keeps_out_all_that_came_before() {
     let mut world = World::new();
     let [early, late] = [(); 2].map(|()| {
-        let fence = world.granted(Client::None, lease("a")).fence;
-        world.told(Client::None, release("a", fence));
+        let fence = world.granted(RetryIdentity::None, lease("a")).fence;
+        world.told(RetryIdentity::None, release("a", fence));
         fence
     });
     assert_eq!(
@@ -45,7 +45,7 @@ fn what_passed_keeps_out_all_that_came_before() {
 #[test]
 fn a_gate_is_no_state_of_what_is_written() {
     let mut world = World::new();
-    let fence = world.granted(Client::None, lease("a")).fence;
+    let fence = world.granted(RetryIdentity::None, lease("a")).fence;
     pass(&mut world, Some(fence));
     let write = |value: &'static str, expect| {
         Operation::Write(Write {
@@ -54,12 +54,12 @@ fn a_gate_is_no_state_of_what_is_written() {
             ..Write::on(path("a"))
         })
     };
-    let written = world.ask(Client::None, write("x", Version::default()));
+    let written = world.ask(RetryIdentity::None, write("x", Version::default()));
     let Answer::Written { version } = written else {
         panic!("{written:?}")
     };
     pass(&mut world, Some(fence));
-    world.ask(Client::None, write("", version));
+    world.ask(RetryIdentity::None, write("", version));
     let card = world.inspect("a").card.unwrap();
     assert_eq!((card.gate, card.version), (fence, Version::default()));
 }
@@ -70,16 +70,16 @@ fn gates_have_their_share_of_the_zones_room() {
         cards: 300,
         ..Limits::default()
     });
-    let fence = world.granted(Client::None, lease("a")).fence;
+    let fence = world.granted(RetryIdentity::None, lease("a")).fence;
     let pass = |name: &str| Operation::Pass {
         key: path(name),
         fence: Some(fence),
     };
     for name in ["a", "b"] {
-        let passed = world.ask(Client::None, pass(name));
+        let passed = world.ask(RetryIdentity::None, pass(name));
         assert_eq!(passed, Answer::Passed { gate: fence });
     }
     let what = answer::Table::Cards;
     let full = Answer::Refused(Refusal::Quota { what });
-    assert_eq!(world.ask(Client::None, pass("c")), full);
+    assert_eq!(world.ask(RetryIdentity::None, pass("c")), full);
 }

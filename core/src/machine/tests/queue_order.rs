@@ -6,7 +6,7 @@ use crate::base::limits::PRIORITY_STEP;
 const WAIT_MS: u64 = 3_600_000;
 
 fn waits(name: &str) -> Operation {
-    acquire(name, Exclusive, Life::Static, WAIT_MS)
+    acquire(name, Exclusive, Lifetime::Static, WAIT_MS)
 }
 
 /// The claims that wait for a lock, in order.
@@ -18,7 +18,10 @@ fn queue(world: &World, name: &str) -> Vec<TicketId> {
 #[test]
 fn a_priority_counts_as_having_come_earlier_and_no_more() {
     let mut world = World::new();
-    world.granted(Client::None, acquire("a", Exclusive, Life::Static, 0));
+    world.granted(
+        RetryIdentity::None,
+        acquire("a", Exclusive, Lifetime::Static, 0),
+    );
     let (old, _) = world.queued(key(1), waits("a"));
     world.ms += 2 * PRIORITY_STEP.as_millis() as u64;
     let (new, _) = world.queued(key(2), waits("a"));
@@ -42,7 +45,10 @@ fn a_claim_that_has_waited_long_enough_is_not_overtaken() {
     for began_ms in [0, 10_000_000] {
         let mut world = World::new();
         world.ms += began_ms;
-        world.granted(Client::None, acquire("a", Exclusive, Life::Static, 0));
+        world.granted(
+            RetryIdentity::None,
+            acquire("a", Exclusive, Lifetime::Static, 0),
+        );
         let (old, _) = world.queued(key(1), waits("a"));
         let overtaken = 9 * PRIORITY_STEP.as_millis() as u64;
         world.ms += overtaken - 1;
@@ -57,12 +63,12 @@ fn a_claim_that_has_waited_long_enough_is_not_overtaken() {
 #[test]
 fn the_first_claim_does_not_wait_for_those_behind_it() {
     let mut world = World::new();
-    world.granted(Client::None, acquire("a", Shared, LEASE, 0));
+    world.granted(RetryIdentity::None, acquire("a", Shared, LEASE, 0));
     world.queued(key(1), waits("a"));
     let shared = acquire("a", Shared, LEASE, 0);
-    let refused = world.ask(Client::None, shared.clone());
+    let refused = world.ask(RetryIdentity::None, shared.clone());
     assert!(matches!(refused, Answer::Refused(Refusal::Held { .. })));
-    world.granted(Client::None, urgent(1, shared));
+    world.granted(RetryIdentity::None, urgent(1, shared));
 }
 
 /// The session got the lock past its own earlier claim. That claim would now wait for its own
@@ -71,8 +77,8 @@ fn the_first_claim_does_not_wait_for_those_behind_it() {
 fn a_claim_that_overtakes_one_of_its_own_session_ends_that_wait() {
     let mut world = World::new();
     let session = world.session(60_000, "");
-    world.granted(Client::None, acquire("a", Shared, LEASE, 0));
-    let claim = |mode, wait_ms| reentrant(acquire("a", mode, Life::Session, wait_ms));
+    world.granted(RetryIdentity::None, acquire("a", Shared, LEASE, 0));
+    let claim = |mode, wait_ms| reentrant(acquire("a", mode, Lifetime::Session, wait_ms));
     let (waits, _) = world.queued(numbered(session, 1, 0), claim(Exclusive, WAIT_MS));
     let urgent = urgent(1, claim(Shared, 0));
     world.granted(numbered(session, 2, 0), urgent);
@@ -88,7 +94,7 @@ fn a_claim_that_overtakes_one_of_its_own_session_ends_that_wait() {
 #[test]
 fn a_position_is_how_many_are_before() {
     let mut world = World::new();
-    let held = world.granted(Client::None, lease("a"));
+    let held = world.granted(RetryIdentity::None, lease("a"));
     let others: Vec<TicketId> = (1..4)
         .map(|id| world.queued(key(id), waits("a")).0)
         .collect();
@@ -107,10 +113,10 @@ fn a_position_is_how_many_are_before() {
         }
     );
     // A claim with an offer counts until it is granted.
-    world.told(Client::None, release("a", held.fence));
+    world.told(RetryIdentity::None, release("a", held.fence));
     assert_eq!(world.ask(key(4), waits("a")), replayed);
     let ticket = others[0];
-    world.told(Client::None, Operation::Confirm { ticket });
+    world.told(RetryIdentity::None, Operation::Confirm { ticket });
     let position = 2;
     let replayed = world.ask(key(4), waits("a"));
     assert_eq!(
@@ -128,12 +134,12 @@ fn a_position_is_how_many_are_before() {
 fn a_claim_that_would_deadlock_by_overtaking_is_refused() {
     let waits_for_both = |world: &mut World| {
         let one = world.session_of(600_000, "one", false);
-        world.granted(Client::None, lease("a"));
-        let held = acquire("b", Exclusive, Life::Session, 0);
+        world.granted(RetryIdentity::None, lease("a"));
+        let held = acquire("b", Exclusive, Lifetime::Session, 0);
         world.granted(numbered(one, 1, 0), held);
         world.queued(
             numbered(one, 2, 0),
-            acquire("a", Exclusive, Life::Session, WAIT_MS),
+            acquire("a", Exclusive, Lifetime::Session, WAIT_MS),
         );
         claim(&[("a", Exclusive), ("b", Exclusive)], WAIT_MS)
     };
@@ -141,7 +147,7 @@ fn a_claim_that_would_deadlock_by_overtaking_is_refused() {
         let mut world = World::new();
         let both = waits_for_both(&mut world);
         let client = match threads {
-            None => Client::None,
+            None => RetryIdentity::None,
             Some(threads) => numbered(world.session_of(600_000, "two", threads), 1, 0),
         };
         // Behind the waiting claim it would cause no deadlock.

@@ -1,7 +1,7 @@
 //! How many locks a user may have.
 
 use super::config::{configured, world};
-use super::snapshots::Written;
+use super::snapshots::WrittenSnapshot;
 use super::*;
 use crate::config::{Change, Enforcement, Quota, Right, Rule, UserQuota, Verb};
 use crate::protocol::key::locks_named;
@@ -41,9 +41,9 @@ fn is_full(answer: &Answer) -> bool {
 #[test]
 fn a_user_has_so_many_locks_held_and_waited_for() {
     let mut world = with_quota(2);
-    let held = world.granted(Client::None, lease("a")).fence;
+    let held = world.granted(RetryIdentity::None, lease("a")).fence;
     world.principal = "bob";
-    world.granted(Client::None, lease("b"));
+    world.granted(RetryIdentity::None, lease("b"));
     world.principal = "ann";
     let wait = acquire("b", Exclusive, LEASE, 60_000);
     let (ticket, _) = world.queued(key(1), wait.clone());
@@ -54,20 +54,23 @@ fn a_user_has_so_many_locks_held_and_waited_for() {
         panic!("{refused:?}")
     };
     assert_eq!(refusal.to_string(), text);
-    assert!(is_full(&world.ask(Client::None, wait)), "to wait counts");
+    assert!(
+        is_full(&world.ask(RetryIdentity::None, wait)),
+        "to wait counts"
+    );
     // Remembered, as other refusals are, by a server that opens the snapshot, too.
-    let written = Written::of(&mut world.machine);
+    let written = WrittenSnapshot::of(&mut world.machine);
     world.machine = written.restored(Limits::default(), 3).unwrap();
     assert_eq!(world.ask(key(2), lease("c")), refused);
     // Others go on, and so does the user with what is given back.
     world.principal = "bob";
-    world.granted(Client::None, lease("c"));
+    world.granted(RetryIdentity::None, lease("c"));
     world.principal = "ann";
-    world.ask(Client::None, release("a", held));
-    world.granted(Client::None, lease("d"));
-    world.told(Client::None, Operation::Cancel { ticket });
-    world.granted(Client::None, lease("e"));
-    assert!(is_full(&world.ask(Client::None, lease("f"))));
+    world.ask(RetryIdentity::None, release("a", held));
+    world.granted(RetryIdentity::None, lease("d"));
+    world.told(RetryIdentity::None, Operation::Cancel { ticket });
+    world.granted(RetryIdentity::None, lease("e"));
+    assert!(is_full(&world.ask(RetryIdentity::None, lease("f"))));
 }
 
 /// The client believed the refusal. A copy of the request that was long on its way must not take the
@@ -75,9 +78,9 @@ fn a_user_has_so_many_locks_held_and_waited_for() {
 #[test]
 fn a_refused_claim_stays_refused_when_the_user_has_room_again() {
     let mut world = with_quota(1);
-    let held = world.granted(Client::None, lease("a")).fence;
+    let held = world.granted(RetryIdentity::None, lease("a")).fence;
     assert!(is_full(&world.ask(key(1), lease("b"))));
-    world.ask(Client::None, release("a", held));
+    world.ask(RetryIdentity::None, release("a", held));
     world.ms += 5_000;
     assert!(is_full(&world.ask(key(1), lease("b"))));
     assert!(world.machine.has_request(ZoneId::new(0), key(1)));
@@ -92,7 +95,7 @@ fn expired_locks_take_no_room_from_a_later_claim() {
     let mut world = with_quota(2);
     world.machine.limits.expiry_batch = 1;
     for name in ["a", "b"] {
-        world.granted(Client::None, lease(name));
+        world.granted(RetryIdentity::None, lease(name));
     }
     world.ms += 10_000;
     assert_eq!(world.told(key(1), claim(&two, 0)).0, outdated);
@@ -120,10 +123,10 @@ fn expired_locks_and_sessions_take_no_room_in_their_zone() {
         let name = "default".into();
         configured(&mut world, Change::Zone { name, quota });
         for taken in [lease("a"), lease("b"), open.clone(), open.clone()] {
-            world.told(Client::None, taken);
+            world.told(RetryIdentity::None, taken);
         }
         world.ms += 12_000;
-        let mut answers = (0..9).map(|_| world.told(Client::None, operation.clone()).0);
+        let mut answers = (0..9).map(|_| world.told(RetryIdentity::None, operation.clone()).0);
         let answer = answers.find(|answer| *answer != Answer::Refused(Refusal::Outdated));
         let is_done = matches!(
             answer,
@@ -137,13 +140,13 @@ fn expired_locks_and_sessions_take_no_room_in_their_zone() {
 #[test]
 fn a_lost_lock_counts_until_others_can_have_it() {
     let mut world = with_quota(1);
-    world.granted(Client::None, delayed(5_000, lease("a")));
+    world.granted(RetryIdentity::None, delayed(5_000, lease("a")));
     world.pass(10_000);
-    let written = Written::of(&mut world.machine);
+    let written = WrittenSnapshot::of(&mut world.machine);
     world.machine = written.restored(Limits::default(), 3).unwrap();
-    assert!(is_full(&world.ask(Client::None, lease("b"))));
+    assert!(is_full(&world.ask(RetryIdentity::None, lease("b"))));
     world.pass(5_000);
-    world.granted(Client::None, lease("b"));
+    world.granted(RetryIdentity::None, lease("b"));
 }
 
 /// The lock with which the search begins is random.
@@ -153,10 +156,10 @@ fn a_claim_for_any_of_several_locks_leaves_out_those_for_which_its_user_has_too_
         let mut world = world();
         allow(&mut world, "ann", "a/*", 1);
         allow(&mut world, "ann", "b/*", 10);
-        world.granted(Client::None, lease("b/0"));
+        world.granted(RetryIdentity::None, lease("b/0"));
         let names = ["a/1", "b/1"].map(|name| (name, Exclusive));
         world.principal = "root";
-        let held = is_held.then(|| world.granted(Client::None, claim(&names, 0)).fence);
+        let held = is_held.then(|| world.granted(RetryIdentity::None, claim(&names, 0)).fence);
         world.principal = "ann";
         let mut any = claim(&names, 60_000);
         if let Operation::Acquire(acquire) = &mut any {
@@ -177,9 +180,9 @@ fn a_claim_for_any_of_several_locks_leaves_out_those_for_which_its_user_has_too_
 fn a_claim_for_many_locks_needs_room_for_all_and_one_for_any_for_one() {
     let mut world = with_quota(2);
     let three = ["a", "b", "c"].map(|name| (name, Exclusive));
-    assert!(is_full(&world.ask(Client::None, claim(&three, 0))));
+    assert!(is_full(&world.ask(RetryIdentity::None, claim(&three, 0))));
     world.principal = "bob";
-    let bobs = world.granted(Client::None, claim(&three, 0));
+    let bobs = world.granted(RetryIdentity::None, claim(&three, 0));
     world.principal = "ann";
     let mut any = claim(&three, 60_000);
     if let Operation::Acquire(acquire) = &mut any {
@@ -188,9 +191,9 @@ fn a_claim_for_many_locks_needs_room_for_all_and_one_for_any_for_one() {
     world.queued(key(1), any.clone());
     world.queued(key(2), any.clone());
     assert!(is_full(&world.ask(key(3), any)));
-    world.told(Client::None, release("a", bobs.fence));
+    world.told(RetryIdentity::None, release("a", bobs.fence));
     assert!(
-        is_full(&world.ask(Client::None, lease("d"))),
+        is_full(&world.ask(RetryIdentity::None, lease("d"))),
         "an offered lock counts"
     );
 }
@@ -203,29 +206,29 @@ fn a_holder_above_a_lowered_quota_keeps_its_locks() {
     let mut take = |world: &mut World, name| {
         world.granted(
             mine.next().unwrap(),
-            acquire(name, Exclusive, Life::Session, 0),
+            acquire(name, Exclusive, Lifetime::Session, 0),
         )
     };
     let fences = ["a", "b"].map(|name| take(&mut world, name).fence);
     world.principal = "bob";
-    let bobs = world.granted(Client::None, lease("c"));
+    let bobs = world.granted(RetryIdentity::None, lease("c"));
     world.principal = "ann";
     let wait = acquire("c", Exclusive, LEASE, 60_000);
     let (waits, _) = world.queued(numbered(session, 9, 0), wait);
     allow(&mut world, "ann", "*", 1);
-    let (_, events) = world.told(Client::None, release("c", bobs.fence));
+    let (_, events) = world.told(RetryIdentity::None, release("c", bobs.fence));
     let ends = ends(&events);
     assert!(
         matches!(&*ends, [(ticket, Answer::Granted(_))] if *ticket == waits),
         "what ann waited for, ann gets: {ends:?}"
     );
-    world.ask(Client::None, release("a", fences[0]));
+    world.ask(RetryIdentity::None, release("a", fences[0]));
     assert!(
-        is_full(&world.ask(Client::None, lease("a"))),
+        is_full(&world.ask(RetryIdentity::None, lease("a"))),
         "two are left"
     );
     allow(&mut world, "ann", "*", 3);
-    world.granted(Client::None, lease("a"));
+    world.granted(RetryIdentity::None, lease("a"));
 }
 
 /// Each rule allows something, so of two the higher number counts; and each user of a rule for many has that much.
@@ -233,20 +236,20 @@ fn a_holder_above_a_lowered_quota_keeps_its_locks() {
 fn of_several_rules_for_a_lock_the_highest_number_counts() {
     let mut world = with_quota(1);
     allow(&mut world, "*", "jobs/*", 2);
-    world.granted(Client::None, lease("jobs/1"));
-    assert!(is_full(&world.ask(Client::None, lease("a"))));
-    world.granted(Client::None, lease("jobs/2"));
-    assert!(is_full(&world.ask(Client::None, lease("jobs/3"))));
+    world.granted(RetryIdentity::None, lease("jobs/1"));
+    assert!(is_full(&world.ask(RetryIdentity::None, lease("a"))));
+    world.granted(RetryIdentity::None, lease("jobs/2"));
+    assert!(is_full(&world.ask(RetryIdentity::None, lease("jobs/3"))));
     world.principal = "bob";
-    world.granted(Client::None, lease("jobs/3"));
+    world.granted(RetryIdentity::None, lease("jobs/3"));
     world.principal = "root";
     let more = ["jobs/4", "jobs/5", "jobs/6"];
     for name in more {
-        world.granted(Client::None, lease(name));
+        world.granted(RetryIdentity::None, lease(name));
     }
     world.principal = "ann";
     configured(&mut world, Change::Enforce(Enforcement::Warn));
-    world.granted(Client::None, lease("a"));
+    world.granted(RetryIdentity::None, lease("a"));
 }
 
 /// Servers of the first release do not know them.
@@ -255,10 +258,10 @@ fn a_cluster_of_the_first_level_has_no_quotas() {
     let mut world = with_quota(1);
     world.machine.level = Level::FIRST;
     for name in ["a", "b", "c"] {
-        world.granted(Client::None, lease(name));
+        world.granted(RetryIdentity::None, lease(name));
     }
     let two = ["d", "e"].map(|name| (name, Exclusive));
-    world.granted(Client::None, claim(&two, 0));
+    world.granted(RetryIdentity::None, claim(&two, 0));
 }
 
 fn disallow(world: &mut World, user: &str, locks: &str) {
@@ -278,7 +281,7 @@ fn a_claim_for_any_does_not_return_to_a_forbidden_lock() {
     allow(&mut world, "ann", "a", 0);
     allow(&mut world, "ann", "b", 0);
     world.principal = "";
-    let [a, b] = ["a", "b"].map(|name| world.granted(Client::None, lease(name)).fence);
+    let [a, b] = ["a", "b"].map(|name| world.granted(RetryIdentity::None, lease(name)).fence);
     let mut any = claim(&[("a", Exclusive), ("b", Exclusive)], 60_000);
     if let Operation::Acquire(acquire) = &mut any {
         acquire.any = Some(0);
@@ -286,24 +289,24 @@ fn a_claim_for_any_does_not_return_to_a_forbidden_lock() {
     world.principal = "ann";
     let (ticket, _) = world.queued(key(1), any);
     world.principal = "";
-    world.told(Client::None, release("a", a));
+    world.told(RetryIdentity::None, release("a", a));
     disallow(&mut world, "ann", "b");
     world.pass(limits::ANSWER_MS);
-    world.told(Client::None, lease("a"));
-    world.told(Client::None, release("b", b));
-    world.told(Client::None, Operation::Confirm { ticket });
+    world.told(RetryIdentity::None, lease("a"));
+    world.told(RetryIdentity::None, release("b", b));
+    world.told(RetryIdentity::None, Operation::Confirm { ticket });
     assert!(world.inspect("b").holders.is_empty());
 }
 
 #[test]
 fn a_removed_right_costs_no_other_user_its_turn() {
     let mut world = with_quota(0);
-    let held = world.granted(Client::None, lease("a")).fence;
+    let held = world.granted(RetryIdentity::None, lease("a")).fence;
     let wait = || acquire("a", Exclusive, LEASE, 60_000);
     world.queued(key(1), wait());
     world.principal = "bob";
     let (ticket, _) = world.queued(key(2), wait());
-    world.told(Client::None, release("a", held));
+    world.told(RetryIdentity::None, release("a", held));
     disallow(&mut world, "ann", "*");
     let events = world.pass(1);
     assert!(events.contains(&Event::Offered { ticket }), "{events:?}");
@@ -312,13 +315,13 @@ fn a_removed_right_costs_no_other_user_its_turn() {
 #[test]
 fn an_offer_that_loses_its_right_keeps_the_queue_in_order() {
     let mut world = with_quota(0);
-    let held = world.granted(Client::None, lease("a")).fence;
+    let held = world.granted(RetryIdentity::None, lease("a")).fence;
     let wait = || acquire("a", Shared, LEASE, 60_000);
     world.principal = "bob";
     world.queued(key(1), wait());
     world.principal = "ann";
     world.queued(key(2), wait());
-    world.told(Client::None, release("a", held));
+    world.told(RetryIdentity::None, release("a", held));
     disallow(&mut world, "ann", "*");
     assert!(world.machine.audit().is_ok());
 }

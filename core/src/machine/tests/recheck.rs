@@ -1,7 +1,7 @@
 //! After a change of the configuration, each entry checks some of the waiting claims.
 
 use super::config::{configured, world};
-use super::snapshots::Written;
+use super::snapshots::WrittenSnapshot;
 use super::*;
 use crate::config::{Change, Right, Rule, UserQuota, Verb};
 use crate::protocol::command;
@@ -24,7 +24,12 @@ fn rule(locks: &str) -> Rule {
 }
 
 fn wait(name: &str) -> Operation {
-    acquire(name, Exclusive, Life::Lease { ttl_ms: HOUR_MS }, HOUR_MS)
+    acquire(
+        name,
+        Exclusive,
+        Lifetime::Lease { ttl_ms: HOUR_MS },
+        HOUR_MS,
+    )
 }
 
 /// Many claims of a user wait at server 3 for `crowd`.
@@ -35,10 +40,10 @@ fn crowded(level: Level) -> World {
     for locks in ["crowd", "last", "other"] {
         configured(&mut world, Change::Allow(rule(locks)));
     }
-    world.granted(Client::None, wait("crowd"));
+    world.granted(RetryIdentity::None, wait("crowd"));
     world.node = 3;
     for _ in 0..CLAIMS {
-        world.queued(Client::None, wait("crowd"));
+        world.queued(RetryIdentity::None, wait("crowd"));
     }
     world.node = 1;
     world
@@ -99,13 +104,17 @@ fn the_claims_of_a_removed_server_end_some_at_a_time() {
 fn a_claim_that_the_pass_has_not_reached_gets_no_lock() {
     for way in ["release", "transfer", "confirm"] {
         let mut world = crowded(Level::LATEST);
-        let fence = world.granted(Client::None, wait("last")).fence;
+        let fence = world.granted(RetryIdentity::None, wait("last")).fence;
         let session = numbered(world.session(HOUR_MS, "s"), 1, 0);
         let is_offered = way == "confirm";
-        let client = if is_offered { Client::None } else { session };
+        let client = if is_offered {
+            RetryIdentity::None
+        } else {
+            session
+        };
         let (ticket, _) = world.queued(client, wait("last"));
         if is_offered {
-            world.told(Client::None, release("last", fence));
+            world.told(RetryIdentity::None, release("last", fence));
         }
         configured(&mut world, Change::Disallow(rule("last")));
         let (key, to) = (path("last"), ticket);
@@ -114,7 +123,7 @@ fn a_claim_that_the_pass_has_not_reached_gets_no_lock() {
             "transfer" => Operation::Transfer { key, fence, to },
             _ => Operation::Confirm { ticket },
         };
-        world.told(Client::None, command);
+        world.told(RetryIdentity::None, command);
         assert!(world.machine.recheck.is_some());
         longest_entry(&mut world, |_| {});
         let holders = world.inspect("last").holders;
@@ -126,8 +135,8 @@ fn a_claim_that_the_pass_has_not_reached_gets_no_lock() {
 #[test]
 fn further_changes_neither_hold_up_a_pass_nor_are_missed_by_it() {
     let mut world = crowded(Level::LATEST);
-    world.granted(Client::None, wait("last"));
-    let (last, _) = world.queued(Client::None, wait("last"));
+    world.granted(RetryIdentity::None, wait("last"));
+    let (last, _) = world.queued(RetryIdentity::None, wait("last"));
     configured(&mut world, Change::Disallow(rule("last")));
     for n in 0..CLAIMS / BATCH {
         let rule = rule(&format!("{n}"));
@@ -135,7 +144,7 @@ fn further_changes_neither_hold_up_a_pass_nor_are_missed_by_it() {
             let expect = world.machine.shared().mark().change;
             let by = "bob".into();
             let configure = command::Configure { expect, by, change };
-            world.told(Client::None, Operation::Configure(configure));
+            world.told(RetryIdentity::None, Operation::Configure(configure));
         }
     }
     assert_eq!(world.machine.ticket(ZoneId::default(), last), None);
@@ -150,7 +159,7 @@ fn a_pass_goes_on_after_a_snapshot() {
     let mut world = crowded(Level::LATEST);
     configured(&mut world, Change::Disallow(rule("crowd")));
     world.pass(0);
-    let written = Written::of(&mut world.machine);
+    let written = WrittenSnapshot::of(&mut world.machine);
     let mut other = World::new();
     other.machine = written.restored(world.machine.limits, 7).unwrap();
     while world.machine.tickets_len() > 0 {

@@ -7,7 +7,7 @@ use crate::protocol::answer;
 fn again(names: &[(&str, Mode)], wait_ms: u64) -> Operation {
     let mut operation = claim(names, wait_ms);
     if let Operation::Acquire(acquire) = &mut operation {
-        acquire.life = Life::Session;
+        acquire.life = Lifetime::Session;
     }
     reentrant(operation)
 }
@@ -56,11 +56,11 @@ fn a_session_enters_again_and_leaves_as_often() {
     let fence = first.fence;
     let once = world.ask(numbered(session, 3, 0), release("a", fence));
     assert_eq!(once, left(fence, 1));
-    let refused = world.ask(Client::None, lease("a"));
+    let refused = world.ask(RetryIdentity::None, lease("a"));
     assert_eq!(refused, Answer::Refused(held_by(fence, Exclusive)));
     let last = world.ask(numbered(session, 4, 0), release("a", fence));
     assert_eq!(last, left(fence, 0));
-    assert!(world.granted(Client::None, lease("a")).fence > fence);
+    assert!(world.granted(RetryIdentity::None, lease("a")).fence > fence);
 }
 
 #[test]
@@ -87,12 +87,15 @@ fn only_a_release_that_is_known_again_counts_down() {
     let claim = || again(&[("a", Exclusive)], 0);
     let fence = world.granted(numbered(session, 1, 0), claim()).fence;
     world.granted(numbered(session, 2, 0), claim());
-    let unknown = world.ask(Client::None, release("a", fence));
+    let unknown = world.ask(RetryIdentity::None, release("a", fence));
     assert!(matches!(unknown, Answer::Refused(Refusal::Invalid { .. })));
     assert_eq!(world.inspect("a").holders[0].entered, 2);
     assert_eq!(world.ask(key(1), release("a", fence)), left(fence, 1));
     // The last release cannot take effect twice, so it needs no key.
-    assert_eq!(world.ask(Client::None, release("a", fence)), left(fence, 0));
+    assert_eq!(
+        world.ask(RetryIdentity::None, release("a", fence)),
+        left(fence, 0)
+    );
 }
 
 #[test]
@@ -102,7 +105,7 @@ fn one_release_of_all_ends_it() {
     let claim = || again(&[("a", Exclusive)], 0);
     let fence = world.granted(numbered(session, 1, 0), claim()).fence;
     world.granted(numbered(session, 2, 0), claim());
-    let answer = world.ask(Client::None, release_all("a", fence));
+    let answer = world.ask(RetryIdentity::None, release_all("a", fence));
     assert_eq!(answer, left(fence, 0));
     assert_eq!(world.inspect("a").holders, []);
 }
@@ -111,7 +114,7 @@ fn one_release_of_all_ends_it() {
 fn both_claims_say_that_they_are_reentrant() {
     let mut world = World::new();
     let session = world.session(100_000, "");
-    let plain = |name| acquire(name, Exclusive, Life::Session, 0);
+    let plain = |name| acquire(name, Exclusive, Lifetime::Session, 0);
     let a = world.granted(numbered(session, 1, 0), plain("a"));
     let b = world.granted(numbered(session, 2, 0), again(&[("b", Exclusive)], 0));
     let held = |fence| Answer::Refused(held_by(fence, Exclusive));
@@ -181,13 +184,13 @@ fn what_is_not_covered_is_refused_instead_of_waiting_for_itself() {
 fn a_waiter_reenters_when_its_session_gets_the_lock() {
     let mut world = World::new();
     let session = world.session(100_000, "");
-    let held = world.granted(Client::None, lease("a")).fence;
+    let held = world.granted(RetryIdentity::None, lease("a")).fence;
     let mut tickets = alloc::vec![];
     for (seq, mode) in [(1, Exclusive), (2, Shared)] {
         let operation = again(&[("a", mode)], 60_000);
         tickets.push(world.queued(numbered(session, seq, 0), operation).0);
     }
-    let (_, events) = world.told(Client::None, release("a", held));
+    let (_, events) = world.told(RetryIdentity::None, release("a", held));
     let ends = ends(&events);
     let entered = ends.iter().map(|(ticket, answer)| match answer {
         Answer::Granted(grant) => (*ticket, grant.fence, grant.entered),
@@ -202,11 +205,11 @@ fn a_waiter_reenters_when_its_session_gets_the_lock() {
 fn a_waiter_for_a_stronger_mode_than_its_session_got_is_refused() {
     let mut world = World::new();
     let session = world.session(100_000, "");
-    let held = world.granted(Client::None, lease("a")).fence;
+    let held = world.granted(RetryIdentity::None, lease("a")).fence;
     world.queued(numbered(session, 1, 0), again(&[("a", Shared)], 60_000));
     let stronger = again(&[("a", Exclusive)], 60_000);
     let (ticket, _) = world.queued(numbered(session, 2, 0), stronger);
-    let (_, events) = world.told(Client::None, release("a", held));
+    let (_, events) = world.told(RetryIdentity::None, release("a", held));
     let fence = Fence::new(held.get() + 1);
     let refused = (ticket, not_covered(fence, Shared));
     assert_eq!(ends(&events)[1], refused);
@@ -216,15 +219,15 @@ fn a_waiter_for_a_stronger_mode_than_its_session_got_is_refused() {
 fn a_reentrant_claim_does_not_overtake_another_client() {
     let mut world = World::new();
     let session = world.session(100_000, "");
-    let held = world.granted(Client::None, lease("a")).fence;
+    let held = world.granted(RetryIdentity::None, lease("a")).fence;
     let claim = || again(&[("a", Exclusive)], 60_000);
     world.queued(numbered(session, 1, 0), claim());
     let (bob, _) = world.queued(key(1), acquire("a", Exclusive, LEASE, 60_000));
     world.queued(numbered(session, 2, 0), claim());
-    let (_, events) = world.told(Client::None, release("a", held));
+    let (_, events) = world.told(RetryIdentity::None, release("a", held));
     assert_eq!(ends(&events).len(), 1);
     let fence = Fence::new(held.get() + 1);
-    let (_, events) = world.told(Client::None, release_all("a", fence));
+    let (_, events) = world.told(RetryIdentity::None, release_all("a", fence));
     assert!(events.contains(&Event::Offered { ticket: bob }));
 }
 

@@ -1,7 +1,7 @@
 //! A promised end moves earlier only by a renewal that names the last one.
 
 use super::*;
-use crate::protocol::log_codec::{self, Notice};
+use crate::protocol::log_codec::{self, LevelNotice};
 
 impl World {
     /// Renews lock `a`. Returns the answer's number and kept end, and the time that is left.
@@ -15,7 +15,7 @@ impl World {
             renewal,
             ..Validity::ALWAYS
         };
-        let answer = self.valid(validity, Client::None, renew("a", fence, ttl_ms));
+        let answer = self.valid(validity, RetryIdentity::None, renew("a", fence, ttl_ms));
         let Answer::Renewed {
             renewal,
             remaining_ms,
@@ -35,7 +35,7 @@ impl World {
 #[test]
 fn a_renewal_that_names_the_last_one_shortens_the_lease() {
     let mut world = World::new();
-    let fence = world.granted(Client::None, lease("a")).fence;
+    let fence = world.granted(RetryIdentity::None, lease("a")).fence;
     let shortened = world.renew_after(fence, Some(5_000), Some(0));
     assert_eq!(shortened, (Some(1), None, 5_000));
     let shortened = world.renew_after(fence, Some(500), Some(1));
@@ -46,7 +46,7 @@ fn a_renewal_that_names_the_last_one_shortens_the_lease() {
 fn any_other_shorter_ttl_counts_for_later_renewals() {
     for follows in [None, Some(0), Some(2)] {
         let mut world = World::new();
-        let fence = world.granted(Client::None, lease("a")).fence;
+        let fence = world.granted(RetryIdentity::None, lease("a")).fence;
         world.renew_after(fence, Some(60_000), None);
         let late = world.renew_after(fence, Some(1_000), follows);
         assert_eq!(late, (Some(2), Some(60_000), 60_000));
@@ -61,7 +61,7 @@ fn any_other_shorter_ttl_counts_for_later_renewals() {
 #[test]
 fn a_renewal_that_keeps_the_end_still_outdates_a_delayed_one() {
     let mut world = World::new();
-    let fence = world.granted(Client::None, lease("a")).fence;
+    let fence = world.granted(RetryIdentity::None, lease("a")).fence;
     world.renew_after(fence, Some(8_000), None);
     assert_eq!(world.renew_after(fence, Some(500), Some(0)).2, 10_000);
 }
@@ -69,7 +69,7 @@ fn a_renewal_that_keeps_the_end_still_outdates_a_delayed_one() {
 #[test]
 fn a_lease_from_before_the_rise_of_the_level_cannot_be_named_by_its_grant() {
     let mut world = World::at(Level::IN_TIME, Limits::default());
-    let fence = world.granted(Client::None, lease("a")).fence;
+    let fence = world.granted(RetryIdentity::None, lease("a")).fence;
     assert_eq!(
         world.renew_after(fence, Some(60_000), None),
         (None, None, 60_000)
@@ -77,7 +77,7 @@ fn a_lease_from_before_the_rise_of_the_level_cannot_be_named_by_its_grant() {
     let level = Level::SENDER_TIME.get();
     world.entry(
         EntryKind::Batch,
-        &[log_codec::encode_notice(Notice::Rise { level })],
+        &[log_codec::encode_notice(LevelNotice::Rise { level })],
     );
     let late = world.renew_after(fence, Some(500), Some(0));
     assert_eq!(late, (Some(1), Some(60_000), 60_000));
@@ -86,14 +86,14 @@ fn a_lease_from_before_the_rise_of_the_level_cannot_be_named_by_its_grant() {
 #[test]
 fn at_the_second_level_a_renewal_shortens_the_end_that_it_names() {
     let mut world = World::at(Level::IN_TIME, Limits::default());
-    let fence = world.granted(Client::None, lease("a")).fence;
+    let fence = world.granted(RetryIdentity::None, lease("a")).fence;
     let end = world.machine.stamp().plus(Duration::from_secs(10));
     for (follows, left) in [(ClusterTime::ZERO, 10_000), (end, 500)] {
         let validity = Validity {
             follows: Some(follows),
             ..Validity::ALWAYS
         };
-        world.valid(validity, Client::None, renew("a", fence, Some(500)));
+        world.valid(validity, RetryIdentity::None, renew("a", fence, Some(500)));
         assert_eq!(world.time_left(), left);
     }
 }
@@ -110,7 +110,7 @@ fn the_named_renewal_has_a_format_of_its_own_in_the_log() {
             checked_fence: None,
         };
         let operation = renew("a", Fence::new(3), Some(500));
-        let bytes = world.encode(validity, Client::None, operation);
+        let bytes = world.encode(validity, RetryIdentity::None, operation);
         let hex: std::string::String = bytes.iter().map(|b| std::format!("{b:02x}")).collect();
         assert!(hex.contains(envelope), "{hex}");
         assert_eq!(log_codec::decode(&bytes).unwrap().validity, validity);

@@ -13,10 +13,10 @@ fn connected() -> (World, SessionId) {
         threads: true,
         grace_ms: Some(2_000),
     };
-    let Answer::SessionOpened { session, .. } = world.ask(Client::None, open) else {
+    let Answer::SessionOpened { session, .. } = world.ask(RetryIdentity::None, open) else {
         panic!("it opens")
     };
-    let held = acquire("a", Exclusive, Life::Session, 0);
+    let held = acquire("a", Exclusive, Lifetime::Session, 0);
     world.granted(numbered(session, 1, 0), held);
     (world, session)
 }
@@ -25,7 +25,7 @@ fn connected() -> (World, SessionId) {
 /// milliseconds.
 fn say(world: &mut World, node: u64, operation: Operation) -> u64 {
     world.node = node;
-    match world.ask(Client::None, operation) {
+    match world.ask(RetryIdentity::None, operation) {
         Answer::KeptAlive { ttl_ms, .. } => ttl_ms,
         other => panic!("{other:?}"),
     }

@@ -1,4 +1,4 @@
-use super::snapshots::Written;
+use super::snapshots::WrittenSnapshot;
 use super::*;
 use crate::protocol::answer;
 
@@ -8,7 +8,7 @@ fn a_session_lives_by_its_keep_alives_and_its_locks_with_it() {
     let session = world.session(1000, "");
     let grant = world.granted(
         numbered(session, 1, 0),
-        acquire("a", Exclusive, Life::Session, 0),
+        acquire("a", Exclusive, Lifetime::Session, 0),
     );
     assert_eq!(
         (grant.session, grant.remaining_ms),
@@ -21,7 +21,7 @@ fn a_session_lives_by_its_keep_alives_and_its_locks_with_it() {
         taken: alloc::vec![],
     };
     assert_eq!(
-        world.ask(Client::None, Operation::KeepAlive { session }),
+        world.ask(RetryIdentity::None, Operation::KeepAlive { session }),
         alive
     );
     assert_eq!(world.pass(999), []);
@@ -40,7 +40,7 @@ fn a_session_lives_by_its_keep_alives_and_its_locks_with_it() {
     );
     let gone = Answer::Refused(Refusal::SessionGone);
     assert_eq!(
-        world.ask(Client::None, Operation::KeepAlive { session }),
+        world.ask(RetryIdentity::None, Operation::KeepAlive { session }),
         gone
     );
     assert_eq!(world.ask(numbered(session, 2, 0), lease("b")), gone);
@@ -53,16 +53,16 @@ fn closing_a_session_is_no_loss() {
     let [session, other] = [world.session(9000, "x"), world.session(9000, "y")];
     world.granted(
         numbered(session, 1, 0),
-        acquire("a", Exclusive, Life::Session, 0),
+        acquire("a", Exclusive, Lifetime::Session, 0),
     );
-    let held = world.granted(Client::None, lease("b")).fence;
+    let held = world.granted(RetryIdentity::None, lease("b")).fence;
     let (ticket, _) = world.queued(
         numbered(session, 2, 0),
-        acquire("b", Exclusive, Life::Session, 5000),
+        acquire("b", Exclusive, Lifetime::Session, 5000),
     );
     let (next, _) = world.queued(
         numbered(other, 1, 0),
-        acquire("a", Exclusive, Life::Session, 5000),
+        acquire("a", Exclusive, Lifetime::Session, 5000),
     );
     let (answer, events) = world.told(numbered(session, 3, 0), Operation::CloseSession { session });
     assert_eq!(answer, Answer::SessionClosed { session });
@@ -70,7 +70,7 @@ fn closing_a_session_is_no_loss() {
     assert_eq!(ends.len(), events.len(), "nothing is lost");
     assert_eq!(ends[0].0, next);
     assert_eq!(ends[1], (ticket, Answer::Refused(Refusal::Cancelled)));
-    let again = world.ask(Client::None, Operation::CloseSession { session });
+    let again = world.ask(RetryIdentity::None, Operation::CloseSession { session });
     assert_eq!(again, Answer::Refused(Refusal::SessionGone));
     assert_eq!(world.inspect("b").holders[0].fence, held);
     world.session(9000, "x");
@@ -87,13 +87,13 @@ fn an_identifier_has_one_live_session() {
     };
     let first = world.session(1000, "web-1");
     assert_eq!(
-        world.ask(Client::None, open()),
+        world.ask(RetryIdentity::None, open()),
         Answer::Refused(Refusal::IdentifierInUse)
     );
     world.session(1000, "");
     world.session(1000, "");
     world.ms += 1000;
-    let (answer, events) = world.told(Client::None, open());
+    let (answer, events) = world.told(RetryIdentity::None, open());
     assert!(matches!(answer, Answer::SessionOpened { session, .. } if session != first));
     assert!(events.contains(&Event::SessionExpired { session: first }));
 }
@@ -105,7 +105,7 @@ fn users_choose_identifiers_independently() {
     let anns = world.session(60_000, "web-1");
     world.principal = "bob";
     let bobs = world.session(60_000, "web-1");
-    let written = Written::of(&mut world.machine);
+    let written = WrittenSnapshot::of(&mut world.machine);
     world.machine = written.restored(Limits::default(), 7).unwrap();
     assert_eq!(world.machine.audit(), Ok(()));
     for (user, session) in [("ann", anns), ("bob", bobs)] {
@@ -116,9 +116,9 @@ fn users_choose_identifiers_independently() {
             threads: false,
             grace_ms: None,
         };
-        let refused = world.ask(Client::None, open);
+        let refused = world.ask(RetryIdentity::None, open);
         assert_eq!(refused, Answer::Refused(Refusal::IdentifierInUse));
-        world.told(Client::None, Operation::CloseSession { session });
+        world.told(RetryIdentity::None, Operation::CloseSession { session });
         world.session(60_000, "web-1");
     }
 }
@@ -148,8 +148,8 @@ fn the_limit_of_sessions_is_an_answer() {
     let full = Answer::Refused(Refusal::Quota {
         what: answer::Table::Sessions,
     });
-    assert_eq!(world.ask(Client::None, open), full);
-    world.told(Client::None, Operation::CloseSession { session });
+    assert_eq!(world.ask(RetryIdentity::None, open), full);
+    world.told(RetryIdentity::None, Operation::CloseSession { session });
     world.session(1000, "");
 }
 
@@ -162,7 +162,7 @@ fn sessions_are_listed_with_their_contents() {
     let mut seq = 0;
     for name in ["a", "b"] {
         seq += 1;
-        let life = Life::Session;
+        let life = Lifetime::Session;
         world.granted(numbered(all[2], seq, 0), acquire(name, Exclusive, life, 0));
     }
     let waits = acquire("a", Exclusive, LEASE, 60_000);
@@ -201,7 +201,7 @@ fn a_session_shows_the_time_since_its_last_keep_alive() {
     };
     world.pass(7000);
     assert_eq!(last_heard_ms(&world), Some(7000));
-    world.ask(Client::None, Operation::KeepAlive { session });
+    world.ask(RetryIdentity::None, Operation::KeepAlive { session });
     world.pass(2000);
     assert_eq!(last_heard_ms(&world), Some(2000));
 }

@@ -1,6 +1,6 @@
 //! A machine that is restored from a snapshot equals the one that wrote it.
 
-use super::snapshot::{Restore, RestoreError, Slice};
+use super::snapshot::{RestoreError, SnapshotRestorer, SnapshotSlice};
 use super::workload::{Choice, Workload, entries, limits};
 use super::*;
 use crate::base::ids::SnapshotId;
@@ -17,24 +17,24 @@ const CHUNK_BYTES: usize = 100;
 
 /// A snapshot that is complete or still being written.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub(super) struct Written {
+pub(super) struct WrittenSnapshot {
     pub(super) id: Option<SnapshotId>,
     pub(super) chunks: Vec<Bytes>,
 }
 
-impl Written {
+impl WrittenSnapshot {
     /// Writes the next slice. Returns false when the snapshot is complete.
     fn go_on(&mut self, machine: &mut Machine, records_max: usize) -> bool {
         match machine.snapshot_slice(records_max) {
-            Some(Slice::More) => true,
-            Some(Slice::Chunk { slot, index, bytes }) => {
+            Some(SnapshotSlice::More) => true,
+            Some(SnapshotSlice::Chunk { slot, index, bytes }) => {
                 assert_eq!(Some(slot), machine.snapshot_open());
                 assert_eq!(index as usize, self.chunks.len());
                 assert!(!bytes.is_empty() && bytes.len() <= machine.limits.snapshot_chunk_bytes);
                 self.chunks.push(bytes);
                 true
             }
-            Some(Slice::Done { id, chunks }) => {
+            Some(SnapshotSlice::Done { id, chunks }) => {
                 assert_eq!(chunks as usize, self.chunks.len());
                 assert_eq!(machine.snapshot_open(), None);
                 self.id = Some(id);
@@ -58,7 +58,7 @@ impl Written {
 
     /// Restores a machine from the snapshot.
     pub(super) fn restored(&self, limits: Limits, seed: u64) -> Result<Machine, RestoreError> {
-        let mut restore = Restore::new(self.id.unwrap(), limits, Seed::new(seed));
+        let mut restore = SnapshotRestorer::new(self.id.unwrap(), limits, Seed::new(seed));
         let mut chunks = self.chunks.iter();
         chunks.try_for_each(|chunk| restore.chunk(chunk))?;
         restore.finish()
@@ -71,7 +71,7 @@ pub(super) fn restored(
     limits: Limits,
     seed: u64,
 ) -> Result<Machine, RestoreError> {
-    let mut restore = Restore::new(id, limits, Seed::new(seed));
+    let mut restore = SnapshotRestorer::new(id, limits, Seed::new(seed));
     let mut chunks = bytes.chunks(CHUNK_BYTES);
     chunks.try_for_each(|chunk| restore.chunk(chunk))?;
     restore.finish()
@@ -105,7 +105,7 @@ fn goes_on(
         load.step(*time, choices);
         follow(&load, &mut twin)?;
     }
-    let (mut ours, mut theirs) = (Written::default(), Written::default());
+    let (mut ours, mut theirs) = (WrittenSnapshot::default(), WrittenSnapshot::default());
     let full = load.machine.state_hash();
     load.machine.open_snapshot();
     twin.open_snapshot();
@@ -133,14 +133,14 @@ fn goes_on(
     }
     prop_assert_eq!(third.audit(), Ok(()));
     prop_assert_eq!(third.state_hash(), load.machine.state_hash());
-    let again = Written::of(&mut third);
+    let again = WrittenSnapshot::of(&mut third);
     prop_assert_eq!(
         &again,
-        &Written::of(&mut load.machine),
+        &WrittenSnapshot::of(&mut load.machine),
         "whatever way they came there"
     );
     let mut fourth = again.restored(limits, 3).unwrap();
-    prop_assert_eq!(Written::of(&mut fourth), again);
+    prop_assert_eq!(WrittenSnapshot::of(&mut fourth), again);
     Ok(())
 }
 
@@ -184,7 +184,7 @@ fn the_bytes_are_the_golden_ones() {
     for (level, name) in levels {
         let mut machine = one_of_each_at(level);
         assert_eq!(machine.work.len(), 2, "there is work of both kinds");
-        let written = Written::of(&mut machine);
+        let written = WrittenSnapshot::of(&mut machine);
         let hex: std::string::String = written
             .bytes()
             .iter()
@@ -213,7 +213,7 @@ pub(super) fn refused_or_written(bytes: &[u8]) -> Option<RestoreError> {
         Err(error) => return Some(error),
     };
     assert_eq!(machine.audit_restored(), Ok(()));
-    assert_eq!(Written::of(&mut machine).bytes(), bytes);
+    assert_eq!(WrittenSnapshot::of(&mut machine).bytes(), bytes);
     for hours in 1..4 {
         let stamp = machine.stamp().plus(Duration::from_secs(3600 * hours));
         let entry = Entry::new(EntryKind::Batch, stamp, &[]);
@@ -225,7 +225,7 @@ pub(super) fn refused_or_written(bytes: &[u8]) -> Option<RestoreError> {
 
 #[test]
 fn every_byte_counts() {
-    let written = Written::of(&mut one_of_each());
+    let written = WrittenSnapshot::of(&mut one_of_each());
     let (id, bytes) = (written.id.unwrap(), written.bytes());
     assert_eq!(id_of(&bytes), id);
     assert_eq!(refused_or_written(&bytes), None);
@@ -249,7 +249,7 @@ fn every_byte_counts() {
 
 #[test]
 fn a_snapshot_that_ends_early_or_late_is_refused() {
-    let bytes = Written::of(&mut one_of_each()).bytes();
+    let bytes = WrittenSnapshot::of(&mut one_of_each()).bytes();
     for len in sample(0..bytes.len()) {
         let error = refused_or_written(&bytes[..len]);
         assert_eq!(error, Some(RestoreError::Ends { offset: len as u64 }));
@@ -271,7 +271,7 @@ fn equal_names_have_equal_chunks() {
     let with = |chunk: usize| {
         let mut machine = one_of_each();
         machine.limits.snapshot_chunk_bytes = chunk;
-        Written::of(&mut machine)
+        WrittenSnapshot::of(&mut machine)
     };
     let (one, other) = (with(CHUNK_BYTES), with(CHUNK_BYTES + 1));
     assert_eq!(one.bytes(), other.bytes());
@@ -289,10 +289,10 @@ fn equal_names_have_equal_chunks() {
 #[test]
 fn chunks_of_two_snapshots_are_refused() {
     let mut machine = one_of_each();
-    let one = Written::of(&mut machine);
+    let one = WrittenSnapshot::of(&mut machine);
     let entry = Entry::new(EntryKind::Noop, ClusterTime::ZERO, &[]);
     machine.apply(machine.applied().next(), &entry, &mut vec![]);
-    let other = Written::of(&mut machine);
+    let other = WrittenSnapshot::of(&mut machine);
     let both = one.chunks.len().min(other.chunks.len());
     for at in 0..both {
         let mut mixed = one.clone();
@@ -315,7 +315,7 @@ fn chunks_of_two_snapshots_are_refused() {
 
 #[test]
 fn a_snapshot_of_another_version_or_slot_is_refused() {
-    let written = Written::of(&mut one_of_each());
+    let written = WrittenSnapshot::of(&mut one_of_each());
     let bytes = written.bytes();
     let mut other = bytes.clone();
     for version in [9, 14] {
@@ -340,7 +340,7 @@ fn a_snapshot_of_another_version_or_slot_is_refused() {
 
 #[test]
 fn after_an_error_all_further_chunks_give_the_same() {
-    let mut restore = Restore::new(SnapshotId::default(), Limits::default(), Seed::new(1));
+    let mut restore = SnapshotRestorer::new(SnapshotId::default(), Limits::default(), Seed::new(1));
     let error = restore.chunk(&[9, 9]).unwrap_err();
     assert_eq!(restore.chunk(&[1, 0]), Err(error.clone()));
     assert_eq!(restore.finish().err(), Some(error));
@@ -357,7 +357,7 @@ fn a_snapshot_is_due_after_so_many_bytes() {
     assert!(bytes > 0, "the first entry is counted");
     let mut due = 0;
     for step in 0..300 {
-        world.batch(&[(Client::None, acquire("a", Shared, LEASE, 0))][..step % 2]);
+        world.batch(&[(RetryIdentity::None, acquire("a", Shared, LEASE, 0))][..step % 2]);
         let before = bytes;
         bytes = world.machine.snapshots.log_bytes();
         if let Some(slot) = world.machine.snapshot_due() {
@@ -370,7 +370,7 @@ fn a_snapshot_is_due_after_so_many_bytes() {
     }
     assert!(due > 5, "{due}");
     assert!(
-        !Written::of(&mut world.machine).chunks.is_empty(),
+        !WrittenSnapshot::of(&mut world.machine).chunks.is_empty(),
         "also when none is due"
     );
 }
@@ -386,18 +386,18 @@ fn a_slice_is_bounded_and_the_image_stands_still() {
     let names: Vec<_> = (0..1000).map(|n| std::format!("lock-{n}")).collect();
     let claims: Vec<_> = names
         .iter()
-        .map(|name| (Client::None, lease(name)))
+        .map(|name| (RetryIdentity::None, lease(name)))
         .collect();
     world.batch_unaudited(&claims);
     let full = world.machine.state_hash();
     world.machine.open_snapshot();
     world.audits = false;
     world.pass(60_000);
-    let mut written = Written::default();
+    let mut written = WrittenSnapshot::default();
     let mut slices = 0;
     while written.go_on(&mut world.machine, 10) {
         slices += 1;
-        world.batch(&[(Client::None, lease(&names[slices % 1000]))]);
+        world.batch(&[(RetryIdentity::None, lease(&names[slices % 1000]))]);
     }
     assert!(slices > 2000 / 128, "{slices} slices of at most two groups");
     let restored = written.restored(limits, 5).unwrap();
@@ -426,7 +426,7 @@ fn the_longest_names_are_written_and_read_back() {
         threads: false,
         grace_ms: None,
     };
-    let Answer::SessionOpened { session, .. } = world.ask(Client::None, open) else {
+    let Answer::SessionOpened { session, .. } = world.ask(RetryIdentity::None, open) else {
         panic!("a session is opened");
     };
     let nameless = |name: &str, life| {
@@ -436,10 +436,10 @@ fn the_longest_names_are_written_and_read_back() {
         }
         operation
     };
-    world.granted(numbered(session, 1, 0), nameless("a", Life::Session));
+    world.granted(numbered(session, 1, 0), nameless("a", Lifetime::Session));
     let refused = world.ask(key(7), lease("a"));
     assert!(matches!(&refused, Answer::Refused(Refusal::Held { by }) if by[0].holder.len() > 100));
-    let written = Written::of(&mut world.machine);
+    let written = WrittenSnapshot::of(&mut world.machine);
     let machine = written.restored(Limits::default(), 3).unwrap();
     assert_eq!(machine.state_hash(), world.machine.state_hash());
     world.machine = machine;

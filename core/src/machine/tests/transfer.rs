@@ -27,10 +27,10 @@ fn next(events: &[Event]) -> TicketId {
 #[test]
 fn a_transfer_passes_all_waiters_in_one_entry() {
     let mut world = World::new();
-    let fence = world.granted(Client::None, lease("a")).fence;
+    let fence = world.granted(RetryIdentity::None, lease("a")).fence;
     world.queued(key(1), waits(Exclusive));
     let session = world.session(60_000, "next");
-    let claim = acquire("a", Exclusive, Life::Session, WAIT_MS);
+    let claim = acquire("a", Exclusive, Lifetime::Session, WAIT_MS);
     let (to, position) = world.queued(numbered(session, 1, 0), claim);
     assert_eq!(position, 2);
     let (answer, events) = world.told(key(2), transfer("a", fence, to));
@@ -47,7 +47,7 @@ fn a_transfer_passes_all_waiters_in_one_entry() {
         already: true,
         entered: 0,
     };
-    assert_eq!(world.ask(Client::None, release("a", fence)), already);
+    assert_eq!(world.ask(RetryIdentity::None, release("a", fence)), already);
 }
 
 /// A claim without a session is offered the lock. If its server does not answer, the claims before
@@ -55,12 +55,12 @@ fn a_transfer_passes_all_waiters_in_one_entry() {
 #[test]
 fn a_transfer_to_a_claim_without_a_session_is_an_offer() {
     let mut world = World::new();
-    let fence = world.granted(Client::None, lease("a")).fence;
+    let fence = world.granted(RetryIdentity::None, lease("a")).fence;
     let (first, _) = world.queued(key(1), waits(Exclusive));
     world.node = 2;
-    let (to, _) = world.queued(Client::None, waits(Exclusive));
+    let (to, _) = world.queued(RetryIdentity::None, waits(Exclusive));
     world.node = 1;
-    let (_, events) = world.told(Client::None, transfer("a", fence, to));
+    let (_, events) = world.told(RetryIdentity::None, transfer("a", fence, to));
     assert_eq!(next(&events), to);
     let events = world.pass(ANSWER_MS);
     assert!(events.contains(&Event::Offered { ticket: first }));
@@ -73,29 +73,29 @@ fn a_transfer_to_a_blocked_claim_changes_nothing() {
         acquire("a", Shared, LEASE, 0),
         acquire("a", Shared, LEASE, 0),
     );
-    let fence = world.granted(Client::None, one).fence;
-    let other = world.granted(Client::None, two).fence;
+    let fence = world.granted(RetryIdentity::None, one).fence;
+    let other = world.granted(RetryIdentity::None, two).fence;
     let (to, _) = world.queued(key(1), waits(Exclusive));
     // Another reader still holds the lock.
-    let refused = world.ask(Client::None, transfer("a", fence, to));
+    let refused = world.ask(RetryIdentity::None, transfer("a", fence, to));
     assert_eq!(refused, Answer::Refused(held_by(other, Shared)));
     // The claim also waits for another lock, which is held.
-    let held = world.granted(Client::None, lease("b")).fence;
+    let held = world.granted(RetryIdentity::None, lease("b")).fence;
     let both = claim(&[("a", Shared), ("b", Exclusive)], WAIT_MS);
     let (to, _) = world.queued(key(2), both);
-    let refused = world.ask(Client::None, transfer("a", fence, to));
+    let refused = world.ask(RetryIdentity::None, transfer("a", fence, to));
     assert_eq!(refused, Answer::Refused(held_by(held, Exclusive)));
     // The claim waits for another lock only, or does not exist.
     let (elsewhere, _) = world.queued(key(3), acquire("b", Exclusive, LEASE, WAIT_MS));
     for to in [elsewhere, TicketId::new(7)] {
-        let refused = world.ask(Client::None, transfer("a", fence, to));
+        let refused = world.ask(RetryIdentity::None, transfer("a", fence, to));
         assert_eq!(refused, Answer::Refused(Refusal::NoSuchTicket));
     }
     assert_eq!(world.inspect("a").holders.len(), 2);
     // When `b` is free, the claim can get both.
-    world.told(Client::None, release("b", held));
+    world.told(RetryIdentity::None, release("b", held));
     world.told(key(4), Operation::Cancel { ticket: elsewhere });
-    let (_, events) = world.told(Client::None, transfer("a", fence, to));
+    let (_, events) = world.told(RetryIdentity::None, transfer("a", fence, to));
     assert_eq!(next(&events), to);
 }
 
@@ -103,18 +103,18 @@ fn a_transfer_to_a_blocked_claim_changes_nothing() {
 fn only_a_sole_holder_transfers_a_lock() {
     let mut world = World::new();
     let session = world.session(60_000, "");
-    let enter = || reentrant(acquire("a", Exclusive, Life::Session, 0));
+    let enter = || reentrant(acquire("a", Exclusive, Lifetime::Session, 0));
     let fence = world.granted(numbered(session, 1, 0), enter()).fence;
     world.granted(numbered(session, 2, 0), enter());
     let (to, _) = world.queued(key(1), waits(Exclusive));
-    let refused = world.ask(Client::None, transfer("a", fence, to));
+    let refused = world.ask(RetryIdentity::None, transfer("a", fence, to));
     assert_eq!(refused, Answer::Refused(Refusal::Entered { entered: 2 }));
     world.ask(numbered(session, 3, 0), release("a", fence));
-    let refused = world.ask(Client::None, transfer("a", fence.next(), to));
+    let refused = world.ask(RetryIdentity::None, transfer("a", fence.next(), to));
     assert_eq!(refused, Answer::Refused(Refusal::NotHeld));
     // A revoked lock goes to the next claim in the queue.
-    world.told(Client::None, revoke("a", fence, 0));
-    let refused = world.ask(Client::None, transfer("a", fence, to));
+    world.told(RetryIdentity::None, revoke("a", fence, 0));
+    let refused = world.ask(RetryIdentity::None, transfer("a", fence, to));
     assert_eq!(refused, Answer::Refused(Refusal::Revoked));
 }
 
@@ -124,13 +124,13 @@ fn only_a_sole_holder_transfers_a_lock() {
 fn what_is_being_converted_is_not_handed_on() {
     let mut world = World::new();
     let shared = || acquire("a", Shared, LEASE, 0);
-    let fence = world.granted(Client::None, shared()).fence;
-    let other = world.granted(Client::None, shared()).fence;
+    let fence = world.granted(RetryIdentity::None, shared()).fence;
+    let other = world.granted(RetryIdentity::None, shared()).fence;
     let more = convert(fence, &[("a", Exclusive)], WAIT_MS);
     let (more, _) = world.queued(key(1), more);
     let (to, _) = world.queued(key(2), waits(Shared));
-    world.told(Client::None, release("a", other));
-    let refused = world.ask(Client::None, transfer("a", fence, to));
+    world.told(RetryIdentity::None, release("a", other));
+    let refused = world.ask(RetryIdentity::None, transfer("a", fence, to));
     assert_eq!(refused, Answer::Refused(Refusal::Converting));
     // When the conversion is cancelled, the holder keeps its grant, and the next claim can share
     // the lock.
@@ -143,15 +143,15 @@ fn what_is_being_converted_is_not_handed_on() {
 fn a_transfer_to_a_reentrant_holder_makes_no_second_grant() {
     let mut world = World::new();
     let session = world.session(60_000, "");
-    let again = |wait_ms| reentrant(acquire("a", Shared, Life::Session, wait_ms));
+    let again = |wait_ms| reentrant(acquire("a", Shared, Lifetime::Session, wait_ms));
     let other = world
-        .granted(Client::None, acquire("a", Shared, LEASE, 0))
+        .granted(RetryIdentity::None, acquire("a", Shared, LEASE, 0))
         .fence;
     world.queued(key(1), waits(Exclusive));
     let (to, _) = world.queued(numbered(session, 1, 0), again(WAIT_MS));
     let own = urgent(1, again(0));
     let own = world.granted(numbered(session, 2, 0), own).fence;
-    let refused = world.ask(Client::None, transfer("a", other, to));
+    let refused = world.ask(RetryIdentity::None, transfer("a", other, to));
     assert_eq!(refused, Answer::Refused(held_by(own, Shared)));
 }
 
@@ -161,10 +161,10 @@ fn permits_of_a_lock_that_shrank_are_handed_on() {
     let mut world = World::new();
     let permits =
         |n, capacity, wait_ms| acquire("a", Mode::Permits { n, capacity }, LEASE, wait_ms);
-    let fence = world.granted(Client::None, permits(2, 4, 0)).fence;
-    world.granted(Client::None, permits(2, 4, 0));
+    let fence = world.granted(RetryIdentity::None, permits(2, 4, 0)).fence;
+    world.granted(RetryIdentity::None, permits(2, 4, 0));
     world.ask(
-        Client::None,
+        RetryIdentity::None,
         Operation::Resize {
             key: path("a"),
             capacity: 3,
@@ -172,10 +172,10 @@ fn permits_of_a_lock_that_shrank_are_handed_on() {
     );
     let (more, _) = world.queued(key(1), permits(3, 3, WAIT_MS));
     let (to, _) = world.queued(key(2), permits(2, 3, WAIT_MS));
-    let refused = world.ask(Client::None, transfer("a", fence, more));
+    let refused = world.ask(RetryIdentity::None, transfer("a", fence, more));
     assert!(matches!(refused, Answer::Refused(Refusal::Held { .. })));
-    let (_, events) = world.told(Client::None, transfer("a", fence, to));
+    let (_, events) = world.told(RetryIdentity::None, transfer("a", fence, to));
     assert_eq!(next(&events), to);
-    world.told(Client::None, Operation::Confirm { ticket: to });
+    world.told(RetryIdentity::None, Operation::Confirm { ticket: to });
     assert_eq!(world.inspect("a").holders.len(), 2);
 }

@@ -2,24 +2,25 @@
 
 use super::*;
 use crate::base::limits::{ANSWERED_MAX, POSITION_KEPT};
-use crate::protocol::command::Unheard;
+use crate::protocol::command::UndeliveredGrant;
 use alloc::vec;
 
 const WAIT_MS: u64 = 600_000;
 
 fn forever(wait_ms: u64) -> Operation {
-    acquire("a", Exclusive, Life::Static, wait_ms)
+    acquire("a", Exclusive, Lifetime::Static, wait_ms)
 }
 
 impl World {
     /// The server reports that no client got the answer to this request.
     fn unheard(&mut self, fence: Fence, session: Option<SessionId>, request: u64) -> Answer {
-        let unheard = Unheard {
+        let unheard = UndeliveredGrant {
             fence,
             session,
             request,
         };
-        self.told(Client::None, Operation::Unheard(unheard)).0
+        self.told(RetryIdentity::None, Operation::Unheard(unheard))
+            .0
     }
 
     fn is_held(&self) -> bool {
@@ -34,10 +35,10 @@ fn a_static_grant_that_no_client_heard_of_ends_unless_it_is_asked_for_again() {
     for (waits, comes_back) in [(false, false), (false, true), (true, false), (true, true)] {
         let mut world = World::new();
         let (fence, request) = if waits {
-            let held = world.granted(Client::None, lease("a")).fence;
+            let held = world.granted(RetryIdentity::None, lease("a")).fence;
             let (ticket, _) = world.queued(key(1), forever(WAIT_MS));
-            world.told(Client::None, release("a", held));
-            world.told(Client::None, Operation::Confirm { ticket });
+            world.told(RetryIdentity::None, release("a", held));
+            world.told(RetryIdentity::None, Operation::Confirm { ticket });
             (held.next(), 0)
         } else {
             let fence = world.granted(key(1), forever(0)).fence;
@@ -136,7 +137,7 @@ impl World {
 fn a_static_grant_that_its_session_did_not_hear_of_lives_with_the_session() {
     let mut world = World::new();
     let session = world.session(60_000, "one");
-    let lives = |name| acquire(name, Exclusive, Life::Session, 0);
+    let lives = |name| acquire(name, Exclusive, Lifetime::Session, 0);
     let (mut fences, mut requests) = (Vec::new(), Vec::new());
     for (seq, operation) in [lives("b"), forever(0), lives("c"), lives("d")]
         .into_iter()
@@ -153,7 +154,7 @@ fn a_static_grant_that_its_session_did_not_hear_of_lives_with_the_session() {
     let again = Answer::Refused(Refusal::NotHeld);
     let told = world.unheard(fence, Some(session), request);
     assert_eq!(told, again, "once");
-    let written = snapshots::Written::of(&mut world.machine);
+    let written = snapshots::WrittenSnapshot::of(&mut world.machine);
     world.machine = written.restored(Limits::default(), 7).unwrap();
     assert_eq!(world.grants(session), fences);
     let lost = world.pass(60_000);
@@ -171,7 +172,7 @@ fn a_static_grant_that_its_session_heard_of_has_no_end() {
         let request = world.seq;
         world.granted(numbered(session, 1, 0), forever(0));
         if confirms {
-            let other = acquire("b", Exclusive, Life::Session, 0);
+            let other = acquire("b", Exclusive, Lifetime::Session, 0);
             world.granted(numbered(session, 2, 1), other);
         }
         let refused = Answer::Refused(Refusal::NotHeld);

@@ -1,7 +1,7 @@
 //! Whose locks are whose.
 
 use super::convert::convert;
-use super::snapshots::Written;
+use super::snapshots::WrittenSnapshot;
 use super::*;
 
 /// How many locks each of these users has or waits for, if the machine knows the user.
@@ -26,7 +26,7 @@ fn locks_are_counted_for_the_user_that_holds_them_or_waits() {
     let mut world = World::new();
     let counted = |world: &World| locks_of(&world.machine, ["ann", "bob"]);
     let two = [("a", Exclusive), ("b", Exclusive)];
-    let held = world.granted(Client::None, claim(&two, 0)).fence;
+    let held = world.granted(RetryIdentity::None, claim(&two, 0)).fence;
     assert_eq!(counted(&world), [Some(2), None]);
 
     world.principal = "bob";
@@ -37,12 +37,12 @@ fn locks_are_counted_for_the_user_that_holds_them_or_waits() {
     assert_eq!(world.machine.waiting_user(zone, all), Some(&b"bob"[..]));
 
     world.principal = "";
-    world.granted(Client::None, lease("d"));
-    world.told(Client::None, Operation::Cancel { ticket: all });
+    world.granted(RetryIdentity::None, lease("d"));
+    world.told(RetryIdentity::None, Operation::Cancel { ticket: all });
     assert_eq!(counted(&world), [Some(2), Some(1)]);
-    world.told(Client::None, release("a", held));
+    world.told(RetryIdentity::None, release("a", held));
     assert_eq!(counted(&world), [None, Some(1)], "ann has none left");
-    world.told(Client::None, Operation::Confirm { ticket: any });
+    world.told(RetryIdentity::None, Operation::Confirm { ticket: any });
     assert_eq!(
         counted(&world),
         [None, Some(1)],
@@ -55,10 +55,10 @@ fn locks_are_counted_for_the_user_that_holds_them_or_waits() {
 #[test]
 fn a_conversion_does_not_count_as_another_lock() {
     let mut world = World::new();
-    let fence = world.granted(Client::None, acquire("a", Shared, LEASE, 0));
+    let fence = world.granted(RetryIdentity::None, acquire("a", Shared, LEASE, 0));
     let (fence, zone) = (fence.fence, ZoneId::new(0));
     world.principal = "bob";
-    let bobs = world.granted(Client::None, acquire("a", Shared, LEASE, 0));
+    let bobs = world.granted(RetryIdentity::None, acquire("a", Shared, LEASE, 0));
     world.principal = "ann";
     let wait = convert(fence, &[("a", Exclusive)], 60_000);
     let (ticket, _) = world.queued(key(1), wait);
@@ -66,15 +66,15 @@ fn a_conversion_does_not_count_as_another_lock() {
     assert_eq!(counted(&world), [Some(1), Some(1)]);
     let waits = world.machine.waiting_user(zone, ticket);
     assert_eq!(waits, Some(&b"ann"[..]));
-    world.told(Client::None, release("a", bobs.fence));
-    world.told(Client::None, Operation::Confirm { ticket });
+    world.told(RetryIdentity::None, release("a", bobs.fence));
+    world.told(RetryIdentity::None, Operation::Confirm { ticket });
     assert_eq!(counted(&world), [Some(1), None], "the new grant is ann's");
 }
 
 #[test]
 fn a_lock_that_was_lost_is_its_users_as_long_as_its_delay_lasts() {
     let mut world = World::new();
-    world.granted(Client::None, delayed(5_000, lease("a")));
+    world.granted(RetryIdentity::None, delayed(5_000, lease("a")));
     world.pass(10_000);
     assert!(!world.inspect("a").delays.is_empty());
     assert_eq!(locks_of(&world.machine, ["ann"]), [Some(1)]);
@@ -85,10 +85,10 @@ fn a_lock_that_was_lost_is_its_users_as_long_as_its_delay_lasts() {
 #[test]
 fn a_snapshot_tells_whose_locks_are_whose() {
     let mut world = World::new();
-    world.granted(Client::None, lease("a"));
+    world.granted(RetryIdentity::None, lease("a"));
     world.principal = "bob";
     let (ticket, _) = world.queued(key(1), acquire("a", Exclusive, LEASE, 60_000));
-    let written = Written::of(&mut world.machine);
+    let written = WrittenSnapshot::of(&mut world.machine);
     let restored = written.restored(Limits::default(), 7).unwrap();
     assert_eq!(restored.audit(), Ok(()));
     assert_eq!(restored.state_hash(), world.machine.state_hash());
@@ -101,10 +101,10 @@ fn a_snapshot_tells_whose_locks_are_whose() {
 #[test]
 fn a_cluster_of_the_first_level_knows_no_users() {
     let mut world = World::at(Level::FIRST, Limits::default());
-    world.granted(Client::None, lease("a"));
+    world.granted(RetryIdentity::None, lease("a"));
     assert_eq!(locks_of(&world.machine, ["ann"]), [None]);
     let mut world = World::at(Level::LATEST, Limits::default());
     world.principal = "";
-    world.granted(Client::None, lease("a"));
+    world.granted(RetryIdentity::None, lease("a"));
     assert_eq!(locks_of(&world.machine, [""]), [None]);
 }

@@ -18,7 +18,7 @@ fn fence_of(answer: &Answer) -> Fence {
 fn first_come_first_served() {
     let mut world = World::new();
     let session = world.session(100_000, "");
-    let held = world.granted(Client::None, lease("a")).fence;
+    let held = world.granted(RetryIdentity::None, lease("a")).fence;
     let mut tickets = Vec::new();
     for seq in 1..=3 {
         let (ticket, position) =
@@ -28,7 +28,7 @@ fn first_come_first_served() {
     }
     let mut fence = held;
     for ticket in tickets {
-        let (_, events) = world.told(Client::None, release("a", fence));
+        let (_, events) = world.told(RetryIdentity::None, release("a", fence));
         let ends = ends(&events);
         assert_eq!(ends.len(), 1);
         assert_eq!(ends[0].0, ticket);
@@ -41,7 +41,7 @@ fn first_come_first_served() {
 fn shared_claims_are_served_together_and_none_overtakes() {
     let mut world = World::new();
     let session = world.session(100_000, "");
-    let held = world.granted(Client::None, lease("a")).fence;
+    let held = world.granted(RetryIdentity::None, lease("a")).fence;
     let queue = [Shared, Shared, Exclusive, Shared];
     let mut tickets = Vec::new();
     for (seq, mode) in (1..).zip(queue) {
@@ -51,7 +51,7 @@ fn shared_claims_are_served_together_and_none_overtakes() {
                 .0,
         );
     }
-    let (_, events) = world.told(Client::None, release("a", held));
+    let (_, events) = world.told(RetryIdentity::None, release("a", held));
     let shared = ends(&events);
     assert_eq!(
         shared.iter().map(|end| end.0).collect::<Vec<_>>(),
@@ -59,7 +59,7 @@ fn shared_claims_are_served_together_and_none_overtakes() {
     );
     // A new claim that fits beside the holders is refused, because the exclusive one is before it.
     assert_eq!(
-        world.ask(Client::None, wait("a", Shared, 0)),
+        world.ask(RetryIdentity::None, wait("a", Shared, 0)),
         Answer::Refused(Refusal::Held {
             by: shared
                 .iter()
@@ -72,11 +72,11 @@ fn shared_claims_are_served_together_and_none_overtakes() {
                 .collect(),
         })
     );
-    world.ask(Client::None, release("a", fence_of(&shared[0].1)));
-    let (_, events) = world.told(Client::None, release("a", fence_of(&shared[1].1)));
+    world.ask(RetryIdentity::None, release("a", fence_of(&shared[0].1)));
+    let (_, events) = world.told(RetryIdentity::None, release("a", fence_of(&shared[1].1)));
     let exclusive = ends(&events);
     assert_eq!(exclusive[0].0, tickets[2]);
-    let (_, events) = world.told(Client::None, release("a", fence_of(&exclusive[0].1)));
+    let (_, events) = world.told(RetryIdentity::None, release("a", fence_of(&exclusive[0].1)));
     assert_eq!(ends(&events)[0].0, tickets[3]);
 }
 
@@ -85,11 +85,14 @@ fn the_ttl_starts_with_the_grant() {
     let mut world = World::new();
     let session = world.session(100_000, "");
     let held = world
-        .granted(Client::None, acquire("a", Exclusive, Life::Static, 0))
+        .granted(
+            RetryIdentity::None,
+            acquire("a", Exclusive, Lifetime::Static, 0),
+        )
         .fence;
     world.queued(numbered(session, 1, 0), wait("a", Exclusive, 60_000));
     world.pass(25_000);
-    let (_, events) = world.told(Client::None, release("a", held));
+    let (_, events) = world.told(RetryIdentity::None, release("a", held));
     let Answer::Granted(grant) = &ends(&events)[0].1 else {
         panic!("granted")
     };
@@ -101,9 +104,12 @@ fn the_ttl_starts_with_the_grant() {
 fn a_wait_that_times_out_names_its_blockers() {
     let mut world = World::new();
     let held = world
-        .granted(Client::None, acquire("a", Exclusive, Life::Static, 0))
+        .granted(
+            RetryIdentity::None,
+            acquire("a", Exclusive, Lifetime::Static, 0),
+        )
         .fence;
-    let (ticket, _) = world.queued(Client::None, wait("a", Exclusive, 5000));
+    let (ticket, _) = world.queued(RetryIdentity::None, wait("a", Exclusive, 5000));
     assert_eq!(world.pass(4999), []);
     let Refusal::Held { by } = held_by(held, Exclusive) else {
         panic!("held")
@@ -116,20 +122,20 @@ fn a_wait_that_times_out_names_its_blockers() {
 #[test]
 fn a_caller_without_a_session_is_asked_first() {
     let mut world = World::new();
-    let held = world.granted(Client::None, lease("a")).fence;
+    let held = world.granted(RetryIdentity::None, lease("a")).fence;
     let (ticket, _) = world.queued(key(1), wait("a", Exclusive, 60_000));
-    let (next, _) = world.queued(Client::None, wait("a", Exclusive, 60_000));
+    let (next, _) = world.queued(RetryIdentity::None, wait("a", Exclusive, 60_000));
     let confirm = |ticket| Operation::Confirm { ticket };
     let still = Answer::Queued {
         ticket,
         position: 1,
     };
     assert_eq!(
-        world.ask(Client::None, confirm(ticket)),
+        world.ask(RetryIdentity::None, confirm(ticket)),
         still,
         "not offered yet"
     );
-    let (_, events) = world.told(Client::None, release("a", held));
+    let (_, events) = world.told(RetryIdentity::None, release("a", held));
     assert_eq!(events, [Event::Offered { ticket }]);
     assert_eq!(world.inspect("a").holders, []);
     assert_eq!(
@@ -138,11 +144,11 @@ fn a_caller_without_a_session_is_asked_first() {
     );
     // An offered lock is reserved.
     assert_eq!(
-        world.ask(Client::None, lease("a")),
+        world.ask(RetryIdentity::None, lease("a")),
         Answer::Refused(Refusal::Held { by: Vec::new() })
     );
     world.ms += ANSWER_MS - 1;
-    let (answer, events) = world.told(Client::None, confirm(ticket));
+    let (answer, events) = world.told(RetryIdentity::None, confirm(ticket));
     let Answer::Granted(grant) = &answer else {
         panic!("{answer:?}")
     };
@@ -155,18 +161,18 @@ fn a_caller_without_a_session_is_asked_first() {
         }]
     );
     let gone = Answer::Refused(Refusal::NoSuchTicket);
-    assert_eq!(world.ask(Client::None, confirm(ticket)), gone);
-    let (_, events) = world.told(Client::None, release("a", grant.fence));
+    assert_eq!(world.ask(RetryIdentity::None, confirm(ticket)), gone);
+    let (_, events) = world.told(RetryIdentity::None, release("a", grant.fence));
     assert_eq!(events, [Event::Offered { ticket: next }]);
 }
 
 #[test]
 fn an_offer_of_the_first_level_that_no_client_takes_passes_on() {
     let mut world = World::at(Level::FIRST, Limits::default());
-    let held = world.granted(Client::None, lease("a")).fence;
-    let (first, _) = world.queued(Client::None, wait("a", Exclusive, 1000));
-    let (second, _) = world.queued(Client::None, wait("a", Exclusive, 60_000));
-    world.told(Client::None, release("a", held));
+    let held = world.granted(RetryIdentity::None, lease("a")).fence;
+    let (first, _) = world.queued(RetryIdentity::None, wait("a", Exclusive, 1000));
+    let (second, _) = world.queued(RetryIdentity::None, wait("a", Exclusive, 60_000));
+    world.told(RetryIdentity::None, release("a", held));
     assert_eq!(world.pass(OFFER_MS - 1), [], "the offer outlives the wait");
     let cancelled = Event::Ended {
         ticket: first,
@@ -182,39 +188,42 @@ fn an_offer_of_the_first_level_that_no_client_takes_passes_on() {
 fn shared_claims_are_offered_the_lock_together() {
     let mut world = World::new();
     let session = world.session(100_000, "");
-    let held = world.granted(Client::None, lease("a")).fence;
-    let (first, _) = world.queued(Client::None, wait("a", Shared, 60_000));
+    let held = world.granted(RetryIdentity::None, lease("a")).fence;
+    let (first, _) = world.queued(RetryIdentity::None, wait("a", Shared, 60_000));
     let (second, _) = world.queued(numbered(session, 1, 0), wait("a", Shared, 60_000));
-    let (third, _) = world.queued(Client::None, wait("a", Shared, 60_000));
-    let (fourth, _) = world.queued(Client::None, wait("a", Exclusive, 60_000));
-    let (_, events) = world.told(Client::None, release("a", held));
+    let (third, _) = world.queued(RetryIdentity::None, wait("a", Shared, 60_000));
+    let (fourth, _) = world.queued(RetryIdentity::None, wait("a", Exclusive, 60_000));
+    let (_, events) = world.told(RetryIdentity::None, release("a", held));
     assert_eq!(events[0], Event::Offered { ticket: first });
     assert_eq!(ends(&events)[0].0, second);
     assert_eq!(events[2], Event::Offered { ticket: third });
     assert_eq!(events.len(), 3);
     // The first claim is cancelled and the third one confirmed. The exclusive one waits until both
     // holders have released the lock.
-    world.told(Client::None, Operation::Cancel { ticket: first });
-    let (answer, _) = world.told(Client::None, Operation::Confirm { ticket: third });
-    world.ask(Client::None, release("a", fence_of(&ends(&events)[0].1)));
-    let (_, events) = world.told(Client::None, release("a", fence_of(&answer)));
+    world.told(RetryIdentity::None, Operation::Cancel { ticket: first });
+    let (answer, _) = world.told(RetryIdentity::None, Operation::Confirm { ticket: third });
+    world.ask(
+        RetryIdentity::None,
+        release("a", fence_of(&ends(&events)[0].1)),
+    );
+    let (_, events) = world.told(RetryIdentity::None, release("a", fence_of(&answer)));
     assert_eq!(events, [Event::Offered { ticket: fourth }]);
 }
 
 #[test]
 fn a_claim_that_leaves_the_queue_unblocks_the_next() {
     let mut world = World::new();
-    world.granted(Client::None, acquire("a", Shared, LEASE, 0));
-    let (exclusive, _) = world.queued(Client::None, wait("a", Exclusive, 60_000));
-    let (shared, _) = world.queued(Client::None, wait("a", Shared, 60_000));
-    let (answer, events) = world.told(Client::None, Operation::Cancel { ticket: exclusive });
+    world.granted(RetryIdentity::None, acquire("a", Shared, LEASE, 0));
+    let (exclusive, _) = world.queued(RetryIdentity::None, wait("a", Exclusive, 60_000));
+    let (shared, _) = world.queued(RetryIdentity::None, wait("a", Shared, 60_000));
+    let (answer, events) = world.told(RetryIdentity::None, Operation::Cancel { ticket: exclusive });
     assert_eq!(answer, Answer::Cancelled { ticket: exclusive });
     let cancelled = Event::Ended {
         ticket: exclusive,
         answer: Answer::Refused(Refusal::Cancelled),
     };
     assert_eq!(events, [cancelled, Event::Offered { ticket: shared }]);
-    let again = world.ask(Client::None, Operation::Cancel { ticket: exclusive });
+    let again = world.ask(RetryIdentity::None, Operation::Cancel { ticket: exclusive });
     assert_eq!(again, Answer::Refused(Refusal::NoSuchTicket));
 }
 
@@ -222,11 +231,11 @@ fn a_claim_that_leaves_the_queue_unblocks_the_next() {
 fn a_sessions_ticket_is_cancelled_by_that_session_only() {
     let mut world = World::new();
     let session = world.session(100_000, "");
-    world.granted(Client::None, lease("a"));
+    world.granted(RetryIdentity::None, lease("a"));
     let (ticket, _) = world.queued(numbered(session, 1, 0), wait("a", Exclusive, 60_000));
     let refused = Answer::Refused(Refusal::NoSuchTicket);
     assert_eq!(
-        world.ask(Client::None, Operation::Cancel { ticket }),
+        world.ask(RetryIdentity::None, Operation::Cancel { ticket }),
         refused
     );
     let (answer, _) = world.told(numbered(session, 2, 0), Operation::Cancel { ticket });
@@ -239,20 +248,23 @@ fn the_limit_of_tickets_is_an_answer() {
         tickets: 1,
         ..Limits::default()
     });
-    world.granted(Client::None, lease("a"));
-    world.queued(Client::None, wait("a", Exclusive, 1000));
+    world.granted(RetryIdentity::None, lease("a"));
+    world.queued(RetryIdentity::None, wait("a", Exclusive, 1000));
     let full = Answer::Refused(Refusal::Quota {
         what: answer::Table::Tickets,
     });
-    assert_eq!(world.ask(Client::None, wait("a", Exclusive, 1000)), full);
-    world.granted(Client::None, wait("b", Exclusive, 1000));
+    assert_eq!(
+        world.ask(RetryIdentity::None, wait("a", Exclusive, 1000)),
+        full
+    );
+    world.granted(RetryIdentity::None, wait("b", Exclusive, 1000));
 }
 
 #[test]
 fn a_lock_shows_its_queue() {
     let mut world = World::new();
     let session = world.session(100_000, "web");
-    world.granted(Client::None, lease("a"));
+    world.granted(RetryIdentity::None, lease("a"));
     let (ticket, _) = world.queued(numbered(session, 1, 0), wait("a", Shared, 60_000));
     world.pass(2000);
     let view = world.inspect("a");
@@ -272,13 +284,13 @@ fn a_lock_shows_its_queue() {
 #[test]
 fn a_claim_with_an_offer_has_position_zero() {
     let mut world = World::new();
-    let fence = world.granted(Client::None, lease("a")).fence;
+    let fence = world.granted(RetryIdentity::None, lease("a")).fence;
     let waits = acquire("a", Exclusive, LEASE, 60_000);
     let (ticket, position) = world.queued(key(1), waits);
     let stands = |world: &World| world.machine.stands_at(ZoneId::new(0), ticket);
     assert_eq!((stands(&world), position), (Some(1), 1));
-    world.told(Client::None, release("a", fence));
+    world.told(RetryIdentity::None, release("a", fence));
     assert_eq!(stands(&world), Some(0), "it is offered");
-    world.told(Client::None, Operation::Cancel { ticket });
+    world.told(RetryIdentity::None, Operation::Cancel { ticket });
     assert_eq!(stands(&world), None);
 }

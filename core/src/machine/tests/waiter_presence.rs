@@ -8,7 +8,7 @@ use crate::base::limits::{ANSWER_MS, POSITION_KEPT};
 const WAIT_MS: u64 = 600_000;
 
 impl World {
-    fn waits(&mut self, client: Client) -> TicketId {
+    fn waits(&mut self, client: RetryIdentity) -> TicketId {
         let wait = acquire("a", Exclusive, LEASE, WAIT_MS);
         self.queued(client, wait).0
     }
@@ -21,7 +21,7 @@ impl World {
             last,
             returns,
         };
-        self.told(Client::None, left).1
+        self.told(RetryIdentity::None, left).1
     }
 
     fn queue(&self) -> Vec<TicketId> {
@@ -31,14 +31,14 @@ impl World {
 
     /// The first holder releases the lock.
     fn free(&mut self, held: Fence) -> Vec<Event> {
-        self.told(Client::None, release("a", held)).1
+        self.told(RetryIdentity::None, release("a", held)).1
     }
 }
 
 fn held() -> (World, Fence) {
     let mut world = World::new();
-    let forever = acquire("a", Exclusive, Life::Static, 0);
-    let fence = world.granted(Client::None, forever).fence;
+    let forever = acquire("a", Exclusive, Lifetime::Static, 0);
+    let fence = world.granted(RetryIdentity::None, forever).fence;
     (world, fence)
 }
 
@@ -52,7 +52,7 @@ fn cancelled(ticket: TicketId) -> Event {
 #[test]
 fn a_claim_without_a_key_ends_with_its_caller() {
     let (mut world, _) = held();
-    let ticket = world.waits(Client::None);
+    let ticket = world.waits(RetryIdentity::None);
     assert_eq!(world.left(ticket, false), [cancelled(ticket)]);
 }
 
@@ -76,11 +76,11 @@ fn a_claim_with_a_key_keeps_its_position_for_a_while_and_no_lock_waits_for_it() 
     assert_eq!(world.free(alice), [Event::Offered { ticket: living }]);
     let kept = u64::try_from(POSITION_KEPT.as_millis()).unwrap();
     let confirm = || Operation::Confirm { ticket: living };
-    let (answer, _) = world.told(Client::None, confirm());
+    let (answer, _) = world.told(RetryIdentity::None, confirm());
     let offered = Answer::Offered { ticket: living };
     assert_eq!(answer, offered, "another server has the client");
     world.node = 2;
-    world.told(Client::None, confirm());
+    world.told(RetryIdentity::None, confirm());
     world.pass(kept - 1);
     assert_eq!(world.queue(), [gone]);
     assert!(world.pass(1).contains(&cancelled(gone)));
@@ -97,7 +97,7 @@ fn a_late_report_that_a_caller_left_does_not_end_a_later_request() {
         last: earlier,
         returns: false,
     };
-    world.ask(Client::None, left);
+    world.ask(RetryIdentity::None, left);
     let first = world.waits(key(2));
     assert_eq!(world.queue(), [ticket, first]);
 }
@@ -118,7 +118,7 @@ fn a_server_that_does_not_answer_holds_up_one_offer_only() {
     let (mut world, alice) = held();
     let silent: Vec<TicketId> = (1..=8).map(|id| world.waits(key(id))).collect();
     world.node = 2;
-    let living = world.waits(Client::None);
+    let living = world.waits(RetryIdentity::None);
     let first = silent[0];
     assert_eq!(world.free(alice), [Event::Offered { ticket: first }]);
     let events = world.pass(ANSWER_MS);
@@ -130,7 +130,7 @@ fn a_server_that_does_not_answer_holds_up_one_offer_only() {
     // The server answers again, and still has its clients.
     world.node = 1;
     let back = silent[3];
-    world.told(Client::None, Operation::Confirm { ticket: back });
+    world.told(RetryIdentity::None, Operation::Confirm { ticket: back });
     assert_eq!(
         world.queue(),
         [living, back]
@@ -148,21 +148,21 @@ fn a_server_that_does_not_answer_holds_up_one_offer_only() {
 #[test]
 fn an_answer_that_comes_late_to_a_free_lock_is_a_grant() {
     let (mut world, alice) = held();
-    let ticket = world.waits(Client::None);
+    let ticket = world.waits(RetryIdentity::None);
     world.free(alice);
     world.pass(ANSWER_MS);
-    let (answer, _) = world.told(Client::None, Operation::Confirm { ticket });
+    let (answer, _) = world.told(RetryIdentity::None, Operation::Confirm { ticket });
     assert!(matches!(answer, Answer::Granted(_)), "{answer:?}");
 }
 
 #[test]
 fn a_server_that_starts_anew_has_no_callers_of_before() {
     let (mut world, alice) = held();
-    let (nameless, named) = (world.waits(Client::None), world.waits(key(1)));
+    let (nameless, named) = (world.waits(RetryIdentity::None), world.waits(key(1)));
     (world.node, world.boot) = (2, 1);
-    let living = world.waits(Client::None);
+    let living = world.waits(RetryIdentity::None);
     (world.node, world.boot) = (1, 2);
-    world.ask(Client::None, lease("b"));
+    world.ask(RetryIdentity::None, lease("b"));
     assert_eq!(world.machine.callers_at(NodeId::new(1)).len(), 2);
     let events = world.free(alice);
     let passed = Event::PassedOver { ticket: named };
@@ -183,7 +183,7 @@ fn a_client_that_was_told_to_come_back_keeps_its_claim_until_its_wait_ends() {
     assert_eq!(world.free(alice), [Event::Offered { ticket }]);
     assert_eq!(world.pass(OFFER_MS - 1), []);
     assert_eq!(world.pass(1), [Event::PassedOver { ticket }]);
-    let other = world.ask(Client::None, lease("a"));
+    let other = world.ask(RetryIdentity::None, lease("a"));
     assert!(matches!(other, Answer::Granted(_)), "{other:?}");
     assert_eq!(world.queue(), [ticket]);
 }
@@ -203,25 +203,25 @@ fn a_late_report_that_a_client_comes_back_keeps_its_claim_until_its_wait_ends() 
 #[test]
 fn a_command_takes_effect_in_time_or_never() {
     let mut world = World::new();
-    let grant = world.granted(Client::None, lease("a"));
+    let grant = world.granted(RetryIdentity::None, lease("a"));
     let late = Validity {
         until: ClusterTime::ZERO.plus(Duration::from_millis(world.ms + 999)),
         ..Validity::ALWAYS
     };
     world.ms += 1000;
     let outdated = Answer::Refused(Refusal::Outdated);
-    for client in [Client::None, key(1)] {
+    for client in [RetryIdentity::None, key(1)] {
         let answer = world.valid(late, client, acquire("b", Exclusive, LEASE, 0));
         assert_eq!(answer, outdated);
     }
     let renewal = renew("a", grant.fence, Some(60_000));
-    assert_eq!(world.valid(late, Client::None, renewal), outdated);
+    assert_eq!(world.valid(late, RetryIdentity::None, renewal), outdated);
 }
 
 #[test]
 fn a_late_copy_gets_a_final_answer_and_no_grant() {
     let mut world = World::new();
-    let forever = || acquire("a", Exclusive, Life::Static, 0);
+    let forever = || acquire("a", Exclusive, Lifetime::Static, 0);
     let grant = world.granted(key(1), forever());
     world.ms += 5000;
     let late = Validity {
@@ -245,10 +245,16 @@ fn a_late_copy_gets_a_final_answer_and_no_grant() {
 fn a_conversion_stands_before_others_though_its_caller_left() {
     use Mode::{ConcurrentRead, ConcurrentWrite};
     let mut world = World::new();
-    let hold = |mode| acquire("a", mode, Life::Static, 0);
-    let writes = world.granted(Client::None, hold(ConcurrentWrite)).fence;
-    let one = world.granted(Client::None, hold(ConcurrentRead)).fence;
-    let two = world.granted(Client::None, hold(ConcurrentRead)).fence;
+    let hold = |mode| acquire("a", mode, Lifetime::Static, 0);
+    let writes = world
+        .granted(RetryIdentity::None, hold(ConcurrentWrite))
+        .fence;
+    let one = world
+        .granted(RetryIdentity::None, hold(ConcurrentRead))
+        .fence;
+    let two = world
+        .granted(RetryIdentity::None, hold(ConcurrentRead))
+        .fence;
     let (ticket, _) = world.queued(key(1), convert(one, &[("a", Shared)], WAIT_MS));
     world.left(ticket, false);
     world.queued(key(2), convert(two, &[("a", Exclusive)], WAIT_MS));
@@ -262,16 +268,19 @@ fn a_conversion_is_kept_for_a_while_for_a_server_that_hangs() {
     let kept = u64::try_from(POSITION_KEPT.as_millis()).unwrap();
     for is_dead in [false, true] {
         let mut world = World::new();
-        let shared = || acquire("a", Shared, Life::Static, 0);
-        let [one, two] = [(); 2].map(|()| world.granted(Client::None, shared()).fence);
-        let (ticket, _) = world.queued(Client::None, convert(one, &[("a", Exclusive)], WAIT_MS));
+        let shared = || acquire("a", Shared, Lifetime::Static, 0);
+        let [one, two] = [(); 2].map(|()| world.granted(RetryIdentity::None, shared()).fence);
+        let (ticket, _) = world.queued(
+            RetryIdentity::None,
+            convert(one, &[("a", Exclusive)], WAIT_MS),
+        );
         assert_eq!(world.free(two), [Event::Offered { ticket }]);
         assert_eq!(world.pass(kept - 1), []);
         if is_dead {
             assert_eq!(world.pass(1), [cancelled(ticket)]);
-            world.granted(Client::None, shared());
+            world.granted(RetryIdentity::None, shared());
         } else {
-            let (answer, _) = world.told(Client::None, Operation::Confirm { ticket });
+            let (answer, _) = world.told(RetryIdentity::None, Operation::Confirm { ticket });
             assert!(matches!(answer, Answer::Granted(_)), "{answer:?}");
         }
     }
@@ -282,8 +291,8 @@ fn a_conversion_is_kept_for_a_while_for_a_server_that_hangs() {
 #[test]
 fn a_conversion_whose_caller_left_is_not_kept_for_long() {
     let mut world = World::new();
-    let shared = || acquire("a", Shared, Life::Static, 0);
-    let [one, two] = [(); 2].map(|()| world.granted(Client::None, shared()).fence);
+    let shared = || acquire("a", Shared, Lifetime::Static, 0);
+    let [one, two] = [(); 2].map(|()| world.granted(RetryIdentity::None, shared()).fence);
     let (ticket, _) = world.queued(key(1), convert(one, &[("a", Exclusive)], WAIT_MS));
     world.free(two);
     assert_eq!(world.left(ticket, false), []);
@@ -295,7 +304,10 @@ fn a_conversion_whose_caller_left_is_not_kept_for_long() {
 #[test]
 fn a_claim_for_any_that_comes_back_waits_for_all_of_them_again() {
     let (mut world, alice) = held();
-    let other = world.granted(Client::None, acquire("b", Exclusive, Life::Static, 0));
+    let other = world.granted(
+        RetryIdentity::None,
+        acquire("b", Exclusive, Lifetime::Static, 0),
+    );
     let Operation::Acquire(both) = claim(&[("a", Exclusive), ("b", Exclusive)], WAIT_MS) else {
         panic!("a claim")
     };
@@ -306,11 +318,11 @@ fn a_claim_for_any_that_comes_back_waits_for_all_of_them_again() {
     let (ticket, _) = world.queued(key(1), any);
     world.free(alice);
     assert_eq!(world.pass(ANSWER_MS), [Event::PassedOver { ticket }]);
-    let forever = acquire("a", Exclusive, Life::Static, 0);
-    world.granted(Client::None, forever);
-    world.told(Client::None, Operation::Confirm { ticket });
+    let forever = acquire("a", Exclusive, Lifetime::Static, 0);
+    world.granted(RetryIdentity::None, forever);
+    world.told(RetryIdentity::None, Operation::Confirm { ticket });
     assert_eq!(world.inspect("b").waiters[0].ticket, ticket);
-    let (_, events) = world.told(Client::None, release("b", other.fence));
+    let (_, events) = world.told(RetryIdentity::None, release("b", other.fence));
     assert_eq!(events, [Event::Offered { ticket }]);
 }
 
@@ -318,10 +330,13 @@ fn a_claim_for_any_that_comes_back_waits_for_all_of_them_again() {
 #[test]
 fn a_claim_whose_server_forgot_its_offer_ends() {
     let (mut world, alice) = held();
-    let (nameless, named) = (world.waits(Client::None), world.waits(key(1)));
+    let (nameless, named) = (world.waits(RetryIdentity::None), world.waits(key(1)));
     assert_eq!(world.free(alice), [Event::Offered { ticket: nameless }]);
     world.boot = 2;
-    world.ask(Client::None, acquire("b", Exclusive, Life::Static, 0));
+    world.ask(
+        RetryIdentity::None,
+        acquire("b", Exclusive, Lifetime::Static, 0),
+    );
     let passed = Event::PassedOver { ticket: named };
     assert_eq!(world.pass(ANSWER_MS), [cancelled(nameless), passed]);
     let kept = u64::try_from(POSITION_KEPT.as_millis()).unwrap();
@@ -348,17 +363,20 @@ fn a_request_that_comes_as_the_offer_runs_out_keeps_its_claim() {
 fn a_claim_that_comes_back_closes_no_cycle() {
     let mut world = World::new();
     let free = world
-        .granted(Client::None, acquire("b", Exclusive, Life::Static, 0))
+        .granted(
+            RetryIdentity::None,
+            acquire("b", Exclusive, Lifetime::Static, 0),
+        )
         .fence;
     let both = [("a", Exclusive), ("b", Exclusive)];
     let (ticket, _) = world.queued(key(1), urgent(9, claim(&both, WAIT_MS)));
     world.left(ticket, false);
     let session = world.session_of(600_000, "one", false);
-    let own = |name, wait_ms| acquire(name, Exclusive, Life::Session, wait_ms);
+    let own = |name, wait_ms| acquire(name, Exclusive, Lifetime::Session, wait_ms);
     world.granted(numbered(session, 1, 0), own("a", 0));
     world.queued(numbered(session, 2, 0), own("b", WAIT_MS));
     world.queued(key(1), urgent(9, claim(&both, WAIT_MS)));
-    let (_, events) = world.told(Client::None, release("b", free));
+    let (_, events) = world.told(RetryIdentity::None, release("b", free));
     let has_it = |event: &Event| {
         matches!(
             event,
@@ -375,7 +393,7 @@ fn a_claim_that_comes_back_closes_no_cycle() {
 fn a_claim_of_a_session_keeps_its_position_if_its_client_leaves_during_an_offer() {
     let (mut world, alice) = held();
     let session = world.session_of(600_000, "one", false);
-    let forever = acquire("a", Exclusive, Life::Static, WAIT_MS);
+    let forever = acquire("a", Exclusive, Lifetime::Static, WAIT_MS);
     let (ticket, _) = world.queued(numbered(session, 1, 0), forever);
     world.waits(key(1));
     assert!(world.free(alice).contains(&Event::Offered { ticket }));
@@ -403,9 +421,9 @@ fn a_returning_claim_is_refused_if_it_closes_a_cycle_at_every_position() {
     let session = world.session_of(600_000, "one", false);
     world.granted(
         numbered(session, 1, 0),
-        acquire("b", Exclusive, Life::Session, 0),
+        acquire("b", Exclusive, Lifetime::Session, 0),
     );
-    let forever = acquire("a", Exclusive, Life::Static, WAIT_MS);
+    let forever = acquire("a", Exclusive, Lifetime::Static, WAIT_MS);
     let (ticket, _) = world.queued(numbered(session, 2, 0), forever);
     assert_eq!(world.free(alice), [Event::Offered { ticket }]);
     // This claim waits for the session's lock, and goes first once the offer is over.
@@ -416,7 +434,7 @@ fn a_returning_claim_is_refused_if_it_closes_a_cycle_at_every_position() {
     let urgent = Acquire {
         wait_ms: WAIT_MS,
         priority: 9,
-        ..Acquire::of(Parts::new(both.to_vec()).unwrap(), LEASE)
+        ..Acquire::of(LockSet::new(both.to_vec()).unwrap(), LEASE)
     };
     world.queued(key(1), Operation::Acquire(urgent));
     let events = world.left(ticket, false);

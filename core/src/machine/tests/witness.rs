@@ -1,14 +1,14 @@
 //! A machine without locks reaches the same configuration as one with locks.
 
-use super::snapshots::Written;
+use super::snapshots::WrittenSnapshot;
 use super::*;
 use crate::base::ids::{ChangeId, ClusterId};
-use crate::config::{Change, Member, Policy, Role, Seat, Shared};
+use crate::config::{Change, Member, Policy, Role, Seat, SharedConfig};
 use crate::protocol::command::Configure;
 use crate::protocol::log_codec;
 use alloc::vec;
 use proptest::prelude::*;
-use snapshot::{Restore, RestoreError};
+use snapshot::{RestoreError, SnapshotRestorer};
 
 fn limits() -> Limits {
     Limits {
@@ -19,12 +19,12 @@ fn limits() -> Limits {
     }
 }
 
-fn genesis() -> Shared {
+fn genesis() -> SharedConfig {
     let member = |node| Member {
         node: NodeId::new(node),
         ..Member::default()
     };
-    Shared::genesis(ClusterId([7; 16]), [1, 2, 3].map(member).into()).unwrap()
+    SharedConfig::genesis(ClusterId([7; 16]), [1, 2, 3].map(member).into()).unwrap()
 }
 
 fn full() -> Machine {
@@ -32,13 +32,13 @@ fn full() -> Machine {
 }
 
 fn witness() -> Machine {
-    full().in_form(Form::Witness)
+    full().in_form(StateScope::Witness)
 }
 
 /// A random command: its kind, and two numbers that select its details.
 type Choice = (u8, u8, u8);
 
-fn operation((kind, a, b): Choice, shared: &Shared) -> Operation {
+fn operation((kind, a, b): Choice, shared: &SharedConfig) -> Operation {
     let mark = shared.mark().change.get();
     // The present configuration, an earlier one, or one that never existed.
     let expect = ChangeId::new(mark.saturating_sub(u64::from(b % 3)));
@@ -92,7 +92,7 @@ fn entry(machine: &Machine, ms: u64, choices: &[Choice], sent: &mut Vec<Bytes>) 
                 validity: Validity::ALWAYS,
                 zone: ZoneId::new(0),
                 principal: Bytes::new(),
-                client: Client::None,
+                client: RetryIdentity::None,
                 command_id,
                 operation: operation(*choice, machine.shared()),
             })
@@ -200,7 +200,7 @@ proptest! {
             prop_assert_eq!(full.snapshot_due(), witness.snapshot_due());
             agree(&full, &witness)?;
             if number == restore_at {
-                let mut restored = read(&Written::of(&mut full)).unwrap();
+                let mut restored = read(&WrittenSnapshot::of(&mut full)).unwrap();
                 agree(&full, &restored)?;
                 core::mem::swap(&mut restored, &mut witness);
             }
@@ -210,21 +210,21 @@ proptest! {
     }
 }
 
-fn read(written: &Written) -> Result<Machine, RestoreError> {
-    let restore = Restore::new(written.id.unwrap(), limits(), Seed::new(1));
-    let mut restore = restore.in_form(Form::Witness);
+fn read(written: &WrittenSnapshot) -> Result<Machine, RestoreError> {
+    let restore = SnapshotRestorer::new(written.id.unwrap(), limits(), Seed::new(1));
+    let mut restore = restore.in_form(StateScope::Witness);
     let mut chunks = written.chunks.iter();
     chunks.try_for_each(|chunk| restore.chunk(chunk))?;
     restore.finish()
 }
 
 /// A snapshot of some locks, in many chunks.
-fn written() -> Written {
+fn written() -> WrittenSnapshot {
     let mut world = World::with_limits(limits());
     for name in ["a", "b", "c", "d"] {
-        world.granted(Client::None, lease(name));
+        world.granted(RetryIdentity::None, lease(name));
     }
-    Written::of(&mut world.machine)
+    WrittenSnapshot::of(&mut world.machine)
 }
 
 #[test]
@@ -232,7 +232,10 @@ fn a_snapshot_is_read_to_where_the_locks_begin_and_its_hash_to_the_end() {
     let written = written();
     let machine = read(&written).unwrap();
     assert_eq!(machine.applied(), written.id.unwrap().slot);
-    assert_eq!((machine.form(), machine.locks_len()), (Form::Witness, 0));
+    assert_eq!(
+        (machine.form(), machine.locks_len()),
+        (StateScope::Witness, 0)
+    );
 
     // A witness reads no records from the last chunk, but checks its hash.
     let mut other = written.clone();

@@ -27,7 +27,7 @@ fn queue() -> Key {
 
 /// The options of a push.
 #[derive(Clone, Copy, Default)]
-struct How {
+struct PushOptions {
     replace: bool,
     delay_ms: u64,
     priority: u8,
@@ -35,15 +35,15 @@ struct How {
     retries_last: bool,
 }
 
-fn replacing() -> How {
-    How {
+fn replacing() -> PushOptions {
+    PushOptions {
         replace: true,
-        ..How::default()
+        ..PushOptions::default()
     }
 }
 
-fn push(name: &str, data: &str, how: How) -> Operation {
-    let How {
+fn push(name: &str, data: &str, how: PushOptions) -> Operation {
+    let PushOptions {
         replace,
         delay_ms,
         priority,
@@ -63,7 +63,7 @@ fn push(name: &str, data: &str, how: How) -> Operation {
 }
 
 fn worker(selector: &str, order: ChannelOrder, wait_ms: u64) -> Acquire {
-    let parts = Parts::next_item("q", Selector::parse(selector).ok().as_ref(), order);
+    let parts = LockSet::next_item("q", Selector::parse(selector).ok().as_ref(), order);
     Acquire {
         wait_ms,
         ..Acquire::of(parts.unwrap(), LEASE)
@@ -89,8 +89,8 @@ fn fail(grant: &Granted) -> Operation {
 }
 
 impl World {
-    fn push(&mut self, name: &str, data: &str, how: How) -> ItemId {
-        match self.ask(Client::None, push(name, data, how)) {
+    fn push(&mut self, name: &str, data: &str, how: PushOptions) -> ItemId {
+        match self.ask(RetryIdentity::None, push(name, data, how)) {
             Answer::Pushed { item, .. } => item,
             other => panic!("{other:?}"),
         }
@@ -99,7 +99,7 @@ impl World {
     /// Pushes an item for each name. Its first letter is its channel.
     pub(super) fn push_all(&mut self, names: &[&str]) {
         for name in names {
-            self.push(&name[..1], name, How::default());
+            self.push(&name[..1], name, PushOptions::default());
         }
     }
 
@@ -109,7 +109,7 @@ impl World {
     }
 
     fn take(&mut self, data: &str) -> Granted {
-        let grant = self.granted(Client::None, take());
+        let grant = self.granted(RetryIdentity::None, take());
         assert_eq!(self.data_of(&grant), data);
         grant
     }
@@ -122,9 +122,9 @@ impl World {
     fn drain(&mut self, order: ChannelOrder) -> Vec<String> {
         let mut all = Vec::new();
         let next = || Operation::Acquire(worker("", order, 0));
-        while let Answer::Granted(grant) = self.ask(Client::None, next()) {
+        while let Answer::Granted(grant) = self.ask(RetryIdentity::None, next()) {
             all.push(self.data_of(&grant));
-            self.ask(Client::None, done(&grant));
+            self.ask(RetryIdentity::None, done(&grant));
             self.restart();
         }
         all
@@ -138,7 +138,7 @@ impl World {
     }
 
     fn retry_ms(&mut self, grant: &Granted) -> Option<u64> {
-        match self.ask(Client::None, fail(grant)) {
+        match self.ask(RetryIdentity::None, fail(grant)) {
             Answer::AttemptFailed { retry_ms, .. } => retry_ms,
             other => panic!("{other:?}"),
         }
@@ -153,12 +153,12 @@ fn a_channel_has_one_worker_at_a_time_and_keeps_its_order() {
     assert_eq!(first.key(), &channel("a"));
     assert!(world.is_idle());
     world.restart();
-    world.ask(Client::None, done(&first));
+    world.ask(RetryIdentity::None, done(&first));
     assert_eq!(world.refusal_of(done(&first)), Refusal::NotHeld);
     let second = world.take("a2");
     assert!(second.fence > first.fence);
     for grant in [second, other] {
-        world.ask(Client::None, done(&grant));
+        world.ask(RetryIdentity::None, done(&grant));
     }
     assert_eq!(world.machine.work_queues(ClusterTime::ZERO).count(), 0);
     assert_eq!(world.machine.locks_len(), 0);
@@ -167,11 +167,14 @@ fn a_channel_has_one_worker_at_a_time_and_keeps_its_order() {
 #[test]
 fn retries_of_a_push_a_take_and_a_report_happen_once() {
     let mut world = World::new();
-    let pushed = world.ask(key(1), push("a", "a1", How::default()));
+    let pushed = world.ask(key(1), push("a", "a1", PushOptions::default()));
     world.push_all(&["b1"]);
     let grant = world.granted(key(2), take());
     world.restart();
-    assert_eq!(world.ask(key(1), push("a", "a1", How::default())), pushed);
+    assert_eq!(
+        world.ask(key(1), push("a", "a1", PushOptions::default())),
+        pushed
+    );
     assert_eq!(world.granted(key(2), take()).fence, grant.fence);
     let completed = world.ask(key(3), done(&grant));
     world.restart();
@@ -201,9 +204,9 @@ fn an_item_that_is_retried_at_the_back_lets_the_others_go_first() {
     world.push(
         "a",
         "a1",
-        How {
+        PushOptions {
             retries_last: true,
-            ..How::default()
+            ..PushOptions::default()
         },
     );
     let grant = world.take("a1");
@@ -220,14 +223,14 @@ fn a_lost_lease_is_a_failed_attempt_and_a_release_is_none() {
     let item = world.push(
         "a",
         "a1",
-        How {
+        PushOptions {
             attempts: 2,
-            ..How::default()
+            ..PushOptions::default()
         },
     );
     for _ in 0..3 {
         let grant = world.take("a1");
-        world.ask(Client::None, give_back(&grant));
+        world.ask(RetryIdentity::None, give_back(&grant));
     }
     let lost = world.take("a1");
     world.pass(10_000);
@@ -241,7 +244,7 @@ fn a_lost_lease_is_a_failed_attempt_and_a_release_is_none() {
     assert_eq!(failed[0].state, ItemState::Failed);
     assert_eq!((failed[0].id, failed[0].attempts), (item, 2));
     world.ask(
-        Client::None,
+        RetryIdentity::None,
         Operation::RetryItem {
             queue: queue(),
             item,
@@ -257,9 +260,9 @@ fn a_failed_item_leaves_its_channel_and_is_kept_for_seven_days() {
     world.push(
         "a",
         "a1",
-        How {
+        PushOptions {
             attempts: 1,
-            ..How::default()
+            ..PushOptions::default()
         },
     );
     world.push_all(&["a2"]);
@@ -276,8 +279,8 @@ fn a_failed_item_leaves_its_channel_and_is_kept_for_seven_days() {
 fn a_lock_delay_keeps_the_channel_of_a_lost_worker_closed() {
     let mut world = World::new();
     world.push_all(&["a1"]);
-    world.granted(Client::None, delayed(5000, take()));
-    let (ticket, _) = world.queued(Client::None, wait(""));
+    world.granted(RetryIdentity::None, delayed(5000, take()));
+    let (ticket, _) = world.queued(RetryIdentity::None, wait(""));
     world.pass(10_000);
     world.restart();
     assert_eq!(offers(&world.pass(4999)), []);
@@ -302,7 +305,7 @@ fn a_push_replaces_the_item_that_waits_and_succeeds_the_one_that_is_taken() {
 #[test]
 fn a_replacement_ends_a_pause_and_never_begins_one() {
     let mut world = World::new();
-    let later = |delay_ms| How {
+    let later = |delay_ms| PushOptions {
         delay_ms,
         ..replacing()
     };
@@ -323,7 +326,7 @@ fn only_a_worker_holds_a_channel() {
     let mut world = World::new();
     world.push_all(&["a1"]);
     let grant = world.take("a1");
-    let (fence, parts, wait_ms) = (grant.fence, Parts::one(channel("a"), Shared), 0);
+    let (fence, parts, wait_ms) = (grant.fence, LockSet::one(channel("a"), Shared), 0);
     let item = ItemId::new(1);
     let invalid = [
         Operation::Acquire(Acquire::of(parts.clone(), LEASE)),
@@ -336,8 +339,8 @@ fn only_a_worker_holds_a_channel() {
             queue: channel("a"),
             item,
         },
-        push("a", &"x".repeat(16 * 1024 + 1), How::default()),
-        push(&"x".repeat(1024), "", How::default()),
+        push("a", &"x".repeat(16 * 1024 + 1), PushOptions::default()),
+        push(&"x".repeat(1024), "", PushOptions::default()),
     ];
     for operation in invalid {
         assert!(matches!(
@@ -345,9 +348,9 @@ fn only_a_worker_holds_a_channel() {
             Refusal::Invalid { .. }
         ));
     }
-    let plain = world.granted(Client::None, lease("a"));
+    let plain = world.granted(RetryIdentity::None, lease("a"));
     assert_eq!(world.refusal_of(done(&plain)), Refusal::NoSuchItem);
-    let item = world.push("b", "b1", How::default());
+    let item = world.push("b", "b1", PushOptions::default());
     let queue = Key::channel("other", None).unwrap();
     assert_eq!(
         world.refusal_of(Operation::DropItem { queue, item }),
@@ -362,7 +365,7 @@ fn a_full_queue_refuses_a_push_and_still_takes_a_replacement() {
         world.push_all(&["a1"]);
         world.push("a", "a2", replacing());
         world
-            .refusal_of(push("b", "b1", How::default()))
+            .refusal_of(push("b", "b1", PushOptions::default()))
             .to_string()
     };
     let limits = Limits::default();
@@ -391,8 +394,8 @@ fn a_full_queue_refuses_a_push_and_still_takes_a_replacement() {
         selectors: 1,
         ..limits
     });
-    world.queued(Client::None, wait(""));
-    world.queued(Client::None, wait(""));
+    world.queued(RetryIdentity::None, wait(""));
+    world.queued(RetryIdentity::None, wait(""));
     let what = Table::Selectors;
     assert_eq!(world.refusal_of(wait("a=any")), Refusal::Quota { what });
 }
@@ -407,10 +410,13 @@ fn an_entry_of_the_second_level_makes_a_bounded_number_of_searches() {
         },
     );
     for number in 0..64 {
-        world.push(&number.to_string(), "", How::default());
+        world.push(&number.to_string(), "", PushOptions::default());
     }
     let none = Operation::Acquire(worker("none=any", ChannelOrder::Oldest, 0));
-    let events = world.batch(&[(Client::None, none.clone()), (Client::None, none)]);
+    let events = world.batch(&[
+        (RetryIdentity::None, none.clone()),
+        (RetryIdentity::None, none),
+    ]);
     let outdated = Answer::Refused(Refusal::Outdated);
     assert!(matches!(&events[1], Event::Answered { answer, .. } if *answer == outdated));
 }
@@ -432,7 +438,7 @@ fn limits_and_items_have_golden_bytes() {
     let mut world = World::at(Level::IN_TIME, Limits::default());
     let mut lines = String::new();
     let mut line = |name: &str, bytes: &[u8]| lines += &golden_line(name, bytes);
-    let how = How {
+    let how = PushOptions {
         replace: true,
         delay_ms: 300,
         priority: 2,
@@ -447,7 +453,7 @@ fn limits_and_items_have_golden_bytes() {
             Operation::RemoveLimit { name: "x/y".into() },
         ),
         ("push", push("a", "a1", how)),
-        ("push_plain", push("b", "b1", How::default())),
+        ("push_plain", push("b", "b1", PushOptions::default())),
         (
             "take",
             Operation::Acquire(worker("", ChannelOrder::RoundRobin, 0)),
@@ -489,7 +495,7 @@ fn limits_and_items_have_golden_bytes() {
     }
     line(
         "snapshot",
-        &snapshots::Written::of(&mut world.machine).bytes(),
+        &snapshots::WrittenSnapshot::of(&mut world.machine).bytes(),
     );
     world.restart();
     let golden = include_str!("../../../../tests/vectors/work_queues.txt");
@@ -505,21 +511,21 @@ fn a_snapshot_with_a_wrong_byte_is_refused_or_is_a_possible_state() {
     world.push(
         "c",
         "c1",
-        How {
+        PushOptions {
             delay_ms: 5000,
-            ..How::default()
+            ..PushOptions::default()
         },
     );
     world.granted(
         key(1),
         Operation::Acquire(worker("", ChannelOrder::RoundRobin, 0)),
     );
-    let second = world.granted(Client::None, take());
+    let second = world.granted(RetryIdentity::None, take());
     world.retry_ms(&second);
     world.queued(key(2), wait(""));
     world.queued(key(3), wait("x=any"));
-    world.told(Client::None, push("d", "d1", How::default()));
-    let limited = Parts::one(pairs(r#"name="d""#).limited(1).unwrap(), Shared);
+    world.told(RetryIdentity::None, push("d", "d1", PushOptions::default()));
+    let limited = LockSet::one(pairs(r#"name="d""#).limited(1).unwrap(), Shared);
     let limited = Acquire::of(limited, LEASE);
     world.ask(key(4), Operation::Acquire(limited.clone()));
     world.queued(
@@ -529,7 +535,7 @@ fn a_snapshot_with_a_wrong_byte_is_refused_or_is_a_possible_state() {
             ..limited
         }),
     );
-    let bytes = snapshots::Written::of(&mut world.machine).bytes();
+    let bytes = snapshots::WrittenSnapshot::of(&mut world.machine).bytes();
     assert_eq!(snapshots::refused_or_written(&bytes), None);
     for at in crate::base::test_cases::sample(2..bytes.len()) {
         let mut changed = bytes.clone();

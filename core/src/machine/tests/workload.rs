@@ -67,7 +67,7 @@ pub(super) struct Workload {
     pub(super) sessions: Vec<SessionId>,
     grants: Vec<(ZoneId, Key, Fence)>,
     /// The locks that were granted under each fence.
-    held: Vec<(Fence, Parts)>,
+    held: Vec<(Fence, LockSet)>,
     tickets: Vec<TicketId>,
     sent: Vec<Command>,
     /// The history of each zone, as its transitions show it.
@@ -98,7 +98,7 @@ fn mode(name: char, bits: u8) -> Mode {
 }
 
 /// One to three keys, each with its own mode.
-fn parts(a: u8, c: u8) -> Parts {
+fn parts(a: u8, c: u8) -> LockSet {
     let names = [
         "a", "b", "c", "a", "b", "ab", "bc", "ac", "abc", "cb", "ba", "c",
     ][a as usize % 12];
@@ -106,7 +106,7 @@ fn parts(a: u8, c: u8) -> Parts {
         key: path(name.encode_utf8(&mut [0; 4])),
         mode: mode(name, c.rotate_right(3 * at as u32) ^ c >> 6),
     };
-    Parts::new(names.chars().enumerate().map(part).collect()).unwrap()
+    LockSet::new(names.chars().enumerate().map(part).collect()).unwrap()
 }
 
 /// The tags that these bits select.
@@ -127,7 +127,7 @@ pub(super) fn sound(mut operation: Operation) -> Operation {
         let by_permits = acquire.parts.iter().any(has_permits);
         acquire.any = acquire.any.filter(|_| !by_permits);
         let is_plain = !by_permits && acquire.any.is_none();
-        acquire.reentrant &= acquire.life == Life::Session && is_plain;
+        acquire.reentrant &= acquire.life == Lifetime::Session && is_plain;
         if !acquire.may_have_value() {
             acquire.parts = acquire.parts.without_value();
         }
@@ -158,12 +158,12 @@ impl Workload {
         }
     }
 
-    fn client(&self, (which, number): (u8, u8)) -> Client {
+    fn client(&self, (which, number): (u8, u8)) -> RetryIdentity {
         match which % 3 {
-            0 => Client::None,
+            0 => RetryIdentity::None,
             1 => key(u128::from(number % 12)),
             _ => match pick(&self.sessions, number) {
-                None => Client::None,
+                None => RetryIdentity::None,
                 Some(id) => {
                     let seq = 1 + u64::from(number >> 3) % 12;
                     numbered(
@@ -180,7 +180,7 @@ impl Workload {
         }
     }
 
-    pub(super) fn operation(&self, (kind, a, b, c): Choice, client: Client) -> Operation {
+    pub(super) fn operation(&self, (kind, a, b, c): Choice, client: RetryIdentity) -> Operation {
         let name = ["a", "b", "c"][a as usize % 3];
         let ttl_ms = [500, 1000, 5000][b as usize % 3];
         let session = pick(&self.sessions, b).unwrap_or_default();
@@ -200,11 +200,11 @@ impl Workload {
                 parts: parts(a, c).with_value(has_value.then(|| Bytes::from(vec![c; 3]))),
                 reentrant: b >> 6 != 0,
                 life: match (c >> 1) % 4 {
-                    0 if b % 4 == 3 => Life::Fixed { ms: ttl_ms },
-                    0 => Life::Static,
-                    1 if matches!(client, Client::Session { .. }) => Life::Session,
-                    2 if matches!(client, Client::Session { .. }) => Life::Session,
-                    _ => Life::Lease { ttl_ms },
+                    0 if b % 4 == 3 => Lifetime::Fixed { ms: ttl_ms },
+                    0 => Lifetime::Static,
+                    1 if matches!(client, RetryIdentity::Session { .. }) => Lifetime::Session,
+                    2 if matches!(client, RetryIdentity::Session { .. }) => Lifetime::Session,
+                    _ => Lifetime::Lease { ttl_ms },
                 },
                 wait_ms: [0, 600, 3000, 70_000][(c >> 3) as usize % 4],
                 holder: Bytes::from_static([b"".as_slice(), b"h"][(c >> 5) as usize % 2]),
@@ -304,7 +304,7 @@ impl Workload {
         let few = (120..150).contains(&kind);
         let few = few.then(|| self.of_few_permits(b, c));
         let client = self.client((kind >> 4, b ^ c.rotate_left(3)));
-        let client = few.as_ref().map_or(client, |_| Client::None);
+        let client = few.as_ref().map_or(client, |_| RetryIdentity::None);
         self.seq += 2;
         let operation = few
             .clone()
@@ -314,7 +314,11 @@ impl Workload {
             validity: Validity::ALWAYS,
             zone: ZoneId::new(u32::from(a >> 6 == 3 && few.is_none())),
             principal: Bytes::from_static(b"ann"),
-            client: if is_servers { Client::None } else { client },
+            client: if is_servers {
+                RetryIdentity::None
+            } else {
+                client
+            },
             command_id: CommandId {
                 node: NodeId::new(1 + u64::from(c % 3)),
                 boot: Boot::new(1),
@@ -332,7 +336,7 @@ impl Workload {
     fn again(&mut self, a: u8, c: u8) -> Option<Command> {
         let session = *self.sessions.last()?;
         let by_it = |command: &&Command| {
-            matches!(command.client, Client::Session { id, .. } if id == session)
+            matches!(command.client, RetryIdentity::Session { id, .. } if id == session)
                 && matches!(&command.operation, Operation::Acquire(acquire) if acquire.reentrant)
         };
         let last = self.sent.iter().rev().find(by_it);
@@ -341,16 +345,16 @@ impl Workload {
             _ => parts(a.rotate_left(3), c),
         };
         let numbers = self.sent.iter().filter_map(|command| match command.client {
-            Client::Session { id, seq, .. } if id == session => Some(seq.get()),
+            RetryIdentity::Session { id, seq, .. } if id == session => Some(seq.get()),
             _ => None,
         });
         let seq = numbers.max().unwrap_or_default() + 1;
         if a % 8 == 1 {
-            parts = Parts::one(parts.first().key.clone(), Mode::Null);
+            parts = LockSet::one(parts.first().key.clone(), Mode::Null);
         }
         let acquire = Acquire {
             parts,
-            life: Life::Session,
+            life: Lifetime::Session,
             wait_ms: u64::from(c % 4) * 20_000,
             holder: Bytes::new(),
             reentrant: true,

@@ -13,7 +13,7 @@ use bytes::Bytes;
 
 /// A lock that claims wait for.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Contended {
+pub struct ContendedLock {
     /// The tenant.
     pub zone: ZoneId,
     /// The key of the lock.
@@ -28,7 +28,7 @@ pub struct Contended {
 impl Machine {
     /// The `count` locks with the longest queues, the longest first. If there are very many queues,
     /// only a part of them is checked.
-    pub fn most_contended(&self, count: usize) -> Vec<Contended> {
+    pub fn most_contended(&self, count: usize) -> Vec<ContendedLock> {
         let mut longest: Vec<(u32, &WaitQueue)> = Vec::with_capacity(count + 1);
         for (_, queue) in self.queues.iter_in(0..QUEUES_SCANNED_MAX) {
             let waiting = queue_tree::count(self.queues.entries(), queue.entries);
@@ -59,14 +59,14 @@ impl Machine {
         largest.into_iter().filter_map(view).collect()
     }
 
-    fn contended(&self, queue: &WaitQueue, waiting: u64) -> Contended {
+    fn contended(&self, queue: &WaitQueue, waiting: u64) -> ContendedLock {
         let lock = self.locks.at(queue.lock);
         let grants = || self.grants.holders(lock).map(|(grant, _)| grant);
         let holder = grants().find(|grant| !grant.is_lost() && self.is_alive(grant));
         let is_delayed = |grant: &&_| self.delay_left(grant, self.stamp).is_some();
         let holder = holder.or_else(|| grants().find(is_delayed));
         let name = holder.map_or(&[][..], |grant| self.holder_name(grant));
-        Contended {
+        ContendedLock {
             zone: lock.zone,
             key: Key::copied(&lock.key),
             holder: Bytes::copy_from_slice(name),

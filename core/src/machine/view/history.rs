@@ -9,7 +9,7 @@ use crate::base::ids::{Fence, SessionId, Slot, TicketId, ZoneId};
 use crate::base::limits::{CLAIM_KEYS_MAX, HISTORY_BYTES_MAX, HISTORY_PAGE_BYTES, PACE_GRANTS};
 use crate::base::time::ClusterTime;
 use crate::collections::table::Ref;
-use crate::collections::visit_counter::Visits;
+use crate::collections::visit_counter::VisitCounter;
 use crate::machine::Machine;
 use crate::machine::store::records::{Grant, Lock, Ticket};
 use crate::protocol::command::{Cause, Command, Mode, Write};
@@ -67,7 +67,7 @@ impl EventId {
 
 /// The kinds of events of a lock.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum What {
+pub enum LockEventKind {
     /// A claim began to wait for the lock.
     Waits,
     /// A claim stopped waiting. If it got the lock, that event comes next.
@@ -94,7 +94,7 @@ pub enum What {
     Written,
 }
 
-impl What {
+impl LockEventKind {
     /// The name of the event.
     pub const fn name(self) -> &'static str {
         match self {
@@ -116,7 +116,7 @@ impl What {
 
 /// An event of one lock.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Transition {
+pub struct LockEvent {
     /// The position of the event in the log.
     pub moment: EventId,
     /// The agreed time of the event.
@@ -124,7 +124,7 @@ pub struct Transition {
     /// The lock.
     pub key: Key,
     /// The kind of the event.
-    pub what: What,
+    pub what: LockEventKind,
     /// The claim that the event is about. For written data it is the grant that wrote, or fence
     /// zero.
     pub claim: Claim,
@@ -143,7 +143,7 @@ pub struct Transition {
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct EventPage {
     /// The events, in the order of the log.
-    pub transitions: Vec<Transition>,
+    pub transitions: Vec<LockEvent>,
     /// The position to continue from. A client that asks for later events misses none.
     pub upto: EventId,
     /// Whether events may be missing between the requested position, or the beginning, and the
@@ -166,7 +166,7 @@ pub enum Claim {
 pub(crate) struct EventHead {
     pub(crate) moment: EventId,
     stamp: ClusterTime,
-    what: What,
+    what: LockEventKind,
     claim: Claim,
     mode: Mode,
     delay_ms: u16,
@@ -179,7 +179,7 @@ pub(crate) struct EventHead {
 
 /// The events of one zone. Adding one allocates memory only when it starts a new page.
 #[derive(Debug, Default)]
-pub(crate) struct History {
+pub(crate) struct ZoneHistory {
     heads: VecDeque<EventHead>,
     /// The texts, in the same order.
     pages: VecDeque<Vec<u8>>,
@@ -189,14 +189,14 @@ pub(crate) struct History {
     forgotten: EventId,
     /// The number of recorded events, including forgotten ones.
     noted: u64,
-    visits: Visits,
+    visits: VisitCounter,
 }
 
 /// The events of all zones. The zones have equal shares of the room, so none makes another one
 /// forget.
 #[derive(Debug, Default)]
-pub(in crate::machine) struct Histories {
-    of: BTreeMap<ZoneId, History>,
+pub(in crate::machine) struct ZoneHistories {
+    of: BTreeMap<ZoneId, ZoneHistory>,
     /// Events up to here are unknown.
     since: EventId,
     /// The operators who ended sessions, with their reasons, while such a session has locks left to
@@ -213,7 +213,7 @@ impl EventHead {
     }
 }
 
-impl Histories {
+impl ZoneHistories {
     /// An empty record for a machine that was restored at this slot.
     pub(in crate::machine) const fn since(slot: Slot) -> Self {
         Self {
@@ -241,7 +241,7 @@ impl Histories {
     }
 }
 
-impl History {
+impl ZoneHistory {
     /// The last event that was forgotten.
     pub(crate) const fn forgotten(&self) -> EventId {
         self.forgotten
@@ -258,7 +258,8 @@ impl History {
     pub(crate) fn pace(&self, key: &[u8], looks: usize) -> Option<(Duration, ClusterTime)> {
         let last = self.heads.iter().rev().take(looks);
         let last = last.inspect(|_| self.visits.add(1));
-        let granted = last.filter(|head| head.what == What::Granted && self.key(head) == key);
+        let granted =
+            last.filter(|head| head.what == LockEventKind::Granted && self.key(head) == key);
         let mut granted = granted.map(|head| head.stamp).take(PACE_GRANTS);
         let newest = granted.next()?;
         let (mut count, mut oldest) = (0, newest);
@@ -287,10 +288,10 @@ impl History {
     }
 
     /// An event with its texts.
-    pub(crate) fn transition(&self, head: &EventHead) -> Transition {
+    pub(crate) fn transition(&self, head: &EventHead) -> LockEvent {
         let [key, holder, by, reason] = self.texts(head);
         let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
-        Transition {
+        LockEvent {
             moment: head.moment,
             stamp: head.stamp,
             key: Key::copied(key),
@@ -361,7 +362,7 @@ impl History {
 
 /// An event of a claim, which is the same for each of its locks.
 struct ClaimEvent<'a> {
-    what: What,
+    what: LockEventKind,
     claim: Claim,
     delay_ms: u16,
     holder: &'a [u8],
@@ -373,7 +374,7 @@ impl Machine {
     pub(in crate::machine) fn note_grant(
         &mut self,
         at: Ref<Grant>,
-        what: What,
+        what: LockEventKind,
         cause: Option<&Cause>,
     ) {
         self.note_some(at, what, cause, |_| true);
@@ -384,14 +385,17 @@ impl Machine {
     pub(in crate::machine) fn note_some(
         &mut self,
         at: Ref<Grant>,
-        what: What,
+        what: LockEventKind,
         cause: Option<&Cause>,
         which: impl Fn(Ref<Lock>) -> bool,
     ) {
         let zone = self.grants.at(at).zone;
         self.note(zone, |machine, history| {
             let grant = machine.grants.at(at);
-            let is_lost = matches!(what, What::Expired | What::Forced | What::Killed);
+            let is_lost = matches!(
+                what,
+                LockEventKind::Expired | LockEventKind::Forced | LockEventKind::Killed
+            );
             let event = ClaimEvent {
                 what,
                 claim: Claim::Grant(grant.fence),
@@ -436,7 +440,7 @@ impl Machine {
                 .and_then(|fence| machine.grant_under(command.zone, fence));
             let holder = grant.map(|at| machine.holder_name(machine.grants.at(at)));
             let event = ClaimEvent {
-                what: What::Written,
+                what: LockEventKind::Written,
                 claim: Claim::Grant(write.fence.unwrap_or_default()),
                 delay_ms: 0,
                 holder: holder.unwrap_or(&command.principal),
@@ -447,7 +451,7 @@ impl Machine {
     }
 
     /// Records an event for all locks of a waiting claim.
-    pub(in crate::machine) fn note_ticket(&mut self, at: Ref<Ticket>, what: What) {
+    pub(in crate::machine) fn note_ticket(&mut self, at: Ref<Ticket>, what: LockEventKind) {
         self.note_entries(at, what, |_| true);
     }
 
@@ -455,7 +459,7 @@ impl Machine {
     pub(in crate::machine) fn note_entries(
         &mut self,
         at: Ref<Ticket>,
-        what: What,
+        what: LockEventKind,
         which: impl Fn(Ref<Lock>) -> bool,
     ) {
         let zone = self.tickets.at(at).zone;
@@ -483,16 +487,16 @@ impl Machine {
         });
     }
 
-    fn note(&mut self, zone: ZoneId, tell: impl FnOnce(&Self, &mut History)) {
+    fn note(&mut self, zone: ZoneId, tell: impl FnOnce(&Self, &mut ZoneHistory)) {
         let mut histories = core::mem::take(&mut self.histories);
         let (forgotten, zones) = (histories.since, histories.of.len());
         // This is the final size, plus one claim. Growing in the middle of an entry would take
         // milliseconds.
         let room = self.limits.history / (zones + 1) + CLAIM_KEYS_MAX;
-        let begin = || History {
+        let begin = || ZoneHistory {
             heads: VecDeque::with_capacity(room),
             forgotten,
-            ..History::default()
+            ..ZoneHistory::default()
         };
         let history = histories.of.entry(zone).or_insert_with(begin);
         let before = history.noted;
@@ -515,7 +519,7 @@ impl Machine {
     }
 
     /// The events of a zone. `None` if there were none, as far as is known.
-    pub(crate) fn history(&self, zone: ZoneId) -> Option<&History> {
+    pub(crate) fn history(&self, zone: ZoneId) -> Option<&ZoneHistory> {
         self.histories.of.get(&zone)
     }
 
@@ -527,7 +531,7 @@ impl Machine {
     }
 
     /// The events of each zone.
-    pub(crate) fn histories(&self) -> impl Iterator<Item = (ZoneId, &History)> {
+    pub(crate) fn histories(&self) -> impl Iterator<Item = (ZoneId, &ZoneHistory)> {
         let all = self.histories.of.iter();
         all.map(|(zone, history)| (*zone, history))
     }

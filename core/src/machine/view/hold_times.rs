@@ -1,7 +1,7 @@
 //! Records how grants end and how long they were held, for metrics. This is not part of the agreed
 //! state.
 
-use super::history::What;
+use super::history::LockEventKind;
 use crate::base::ids::ZoneId;
 use crate::collections::table::Ref;
 use crate::machine::Machine;
@@ -10,16 +10,16 @@ use core::time::Duration;
 
 /// A grant that ended.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Ended {
+pub struct EndedGrant {
     /// The tenant.
     pub zone: ZoneId,
     /// The kind of its end.
-    pub what: What,
+    pub what: LockEventKind,
     /// How long it was held, in agreed time.
     pub held: Duration,
 }
 
-impl What {
+impl LockEventKind {
     /// Whether this event ends a grant.
     const fn is_end(self) -> bool {
         match self {
@@ -37,16 +37,16 @@ impl What {
 
 impl Machine {
     /// Records an event of a grant, if it ends the grant.
-    pub(in crate::machine) fn note_end(&mut self, at: Ref<Grant>, what: What) {
+    pub(in crate::machine) fn note_end(&mut self, at: Ref<Grant>, what: LockEventKind) {
         if what.is_end() {
             let grant = self.grants.at(at);
             let (zone, held) = (grant.zone, self.stamp.since(grant.since));
-            self.ended.push(Ended { zone, what, held });
+            self.ended.push(EndedGrant { zone, what, held });
         }
     }
 
     /// The grants that the last entry ended.
-    pub(crate) fn ended(&self) -> &[Ended] {
+    pub(crate) fn ended(&self) -> &[EndedGrant] {
         &self.ended
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::base::ids::Slot;
 use crate::base::time::ClusterTime;
-use crate::machine::{Machine, Origin};
+use crate::machine::{LogPosition, Machine};
 
 /// The slots of each table that one slice visits.
 const SLICE_SLOTS: usize = if cfg!(test) { 1 } else { 8 << 10 };
@@ -10,14 +10,14 @@ const SLICE_SLOTS: usize = if cfg!(test) { 1 } else { 8 << 10 };
 /// A count of the grants and sessions that began at or before a position of the log, and have not
 /// ended. It may include some that end while it runs.
 #[derive(Debug)]
-pub struct OlderCount {
+pub struct OldTokenCount {
     than: (Slot, ClusterTime),
     /// The first slot that was not visited. A record keeps its slot.
     next: usize,
     count: usize,
 }
 
-impl OlderCount {
+impl OldTokenCount {
     /// Begins to count.
     pub const fn new(than: (Slot, ClusterTime)) -> Self {
         let (next, count) = (0, 0);
@@ -28,7 +28,7 @@ impl OlderCount {
     pub fn resume(&mut self, machine: &Machine) -> Option<usize> {
         let ((slot, stamp), slots) = (self.than, self.next..self.next + SLICE_SLOTS);
         self.next = slots.end;
-        let first_newer = machine.session_id(Origin::after(slot));
+        let first_newer = machine.session_id(LogPosition::after(slot));
         let sessions = machine.sessions.iter_in(slots.clone());
         let sessions =
             sessions.filter(|(at, it)| it.id < first_newer && machine.is_session_alive(*at));

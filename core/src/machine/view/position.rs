@@ -6,7 +6,7 @@ use crate::base::limits::{AHEAD_SHOWN_MAX, PACE_LOOKS_MAX};
 use crate::base::time::ClusterTime;
 use crate::collections::table::Ref;
 use crate::machine::store::records::{QueueEntry, Ticket};
-use crate::machine::{Machine, Origin};
+use crate::machine::{LogPosition, Machine};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::iter::successors;
@@ -14,7 +14,7 @@ use core::time::Duration;
 
 /// The position of a waiting claim.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct PlaceView {
+pub struct PositionView {
     /// The claim's id.
     pub ticket: TicketId,
     /// The number of claims before it plus one, or 0 while the lock is being offered to it. A claim
@@ -34,13 +34,13 @@ impl Machine {
         zone: ZoneId,
         id: TicketId,
         now: ClusterTime,
-    ) -> Option<PlaceView> {
+    ) -> Option<PositionView> {
         let ticket = self.tickets.get(zone, &id)?;
         let eta_ms = self
             .eta(ticket, now)
             .map(crate::machine::lock::grant::millis);
         let place = self.position_moved(zone, id, now)?;
-        Some(PlaceView { eta_ms, ..place })
+        Some(PositionView { eta_ms, ..place })
     }
 
     /// Like [`Self::position_view`], without the estimate. That is expensive, and this function is for
@@ -50,9 +50,9 @@ impl Machine {
         zone: ZoneId,
         id: TicketId,
         now: ClusterTime,
-    ) -> Option<PlaceView> {
+    ) -> Option<PositionView> {
         let ticket = self.tickets.get(zone, &id)?;
-        self.is_ticket_alive(ticket).then(|| PlaceView {
+        self.is_ticket_alive(ticket).then(|| PositionView {
             ticket: id,
             position: self.stands(ticket),
             ahead: if ticket.offered {
@@ -81,7 +81,7 @@ impl Machine {
 
     /// Whether a claim with this id must have been applied already, if it exists.
     pub(crate) fn is_past(&self, id: TicketId) -> bool {
-        id < Origin::after(self.applied).ticket()
+        id < LogPosition::after(self.applied).ticket()
     }
 
     /// The nearest claims before this one, in all of its queues.

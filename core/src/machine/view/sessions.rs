@@ -10,7 +10,7 @@ use crate::machine::lock::grant::millis;
 use crate::machine::store::records::{Grant, Session};
 use crate::protocol::answer::{self, Refusal};
 use crate::protocol::key::Key;
-use crate::protocol::lock_set::Parts;
+use crate::protocol::lock_set::LockSet;
 use alloc::vec::Vec;
 use bytes::Bytes;
 use core::ops::Bound::Excluded;
@@ -41,8 +41,8 @@ pub struct WaitingView {
     /// The claim, as shown in the queue of its first lock.
     pub waiter: WaiterView,
     /// The locks that it waits for.
-    pub parts: Parts,
-    /// Its position, as in [`PlaceView::position`](crate::machine::PlaceView).
+    pub parts: LockSet,
+    /// Its position, as in [`PositionView::position`](crate::machine::PlaceView).
     pub position: u64,
 }
 

@@ -10,7 +10,7 @@ use crate::base::limits::{BLOCKERS_SHOWN_MAX, BLOCKERS_SOUGHT_MAX};
 use crate::base::time::ClusterTime;
 use crate::collections::table::Ref;
 use crate::machine::Machine;
-use crate::machine::lock::grant::Wanted;
+use crate::machine::lock::grant::WantedLock;
 use crate::machine::store::records::{QueueEntry, Ticket};
 use crate::protocol::answer::LimitFull;
 use crate::protocol::key::{Key, LIMIT_NAME, is_counter, text_in};
@@ -88,7 +88,7 @@ impl Machine {
         at: Ref<QueueEntry>,
         entry: &QueueEntry,
     ) -> Vec<BlockerView> {
-        let wanted = Wanted {
+        let wanted = WantedLock {
             lock: self.queues.at(entry.queue).lock,
             packed_mode: entry.packed_mode,
             old: entry.old,

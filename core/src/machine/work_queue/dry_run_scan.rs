@@ -4,18 +4,18 @@
 //! keeps the first free channels in the worker's order. Like a list, it sees each channel as it is in the
 //! slice that visits it.
 
-use super::Search;
+use super::ChannelSearch;
 use super::search::FreeChannel;
 use crate::base::ids::{ItemId, ZoneId};
 use crate::base::limits::SEARCH_STEPS_MAX;
 use crate::machine::store::queue_key::QueueKey;
-use crate::machine::store::{Walk, WalkPosition};
-use crate::machine::{DryRun, Machine, Origin, ReadBudget};
+use crate::machine::store::{ChannelWalk, WalkPosition};
+use crate::machine::{DryRun, LogPosition, Machine, ReadBudget};
 use crate::protocol::answer::Refusal;
 use crate::protocol::command::{Command, Operation};
 use crate::protocol::key::Key;
 use crate::protocol::selector::Selector;
-use crate::protocol::worker_request::Take;
+use crate::protocol::worker_request::WorkerRequest;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::ops::Bound;
@@ -27,8 +27,8 @@ const CHANNEL_PASSES: usize = 16;
 /// How far the items of a queue were visited for a worker.
 #[derive(Debug)]
 pub(crate) struct ChannelScan {
-    take: Take,
-    walk: Walk,
+    take: WorkerRequest,
+    walk: ChannelWalk,
     /// The most channels to keep.
     choices: usize,
     from: Bound<ItemId>,
@@ -38,7 +38,7 @@ pub(crate) struct ChannelScan {
 impl ChannelScan {
     /// `None` if workers cannot have this key.
     fn new(machine: &Machine, (zone, workers): (ZoneId, &Key)) -> Option<Self> {
-        let take = Take::of(workers)?;
+        let take = WorkerRequest::of(workers)?;
         let (walk, choices) = machine.walk_of((zone, workers), take.order);
         Some(Self {
             take,
@@ -108,9 +108,10 @@ impl Machine {
                 Poll::Ready(outcome)
             };
         };
-        let ticket = Origin::after(self.applied).ticket();
+        let ticket = LogPosition::after(self.applied).ticket();
         let queue_key = QueueKey::of_claim(self.stamp, acquire.priority, ticket);
-        let search = Search::after_scan(ready!(begun.resume(self, workers, queue_key, budget)));
+        let search =
+            ChannelSearch::after_scan(ready!(begun.resume(self, workers, queue_key, budget)));
         let outcome = self.foresee_indirect((command, acquire), queue_key, search);
         Poll::Ready(outcome.unwrap_or_else(DryRun::Fail))
     }

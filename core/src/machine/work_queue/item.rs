@@ -12,7 +12,7 @@ use crate::base::ids::{ItemId, ZoneId};
 use crate::base::level::Level;
 use crate::base::limits::{FAILED_KEPT, RETRY_FIRST, RETRY_MAX};
 use crate::base::time::ClusterTime;
-use crate::machine::store::Marks;
+use crate::machine::store::SearchMarks;
 use crate::protocol::key::Key;
 use alloc::boxed::Box;
 use bytes::Bytes;
@@ -87,7 +87,7 @@ pub(crate) struct Item {
     /// The position in the log at which its last pause between attempts ended, or zero. It keeps its place
     /// in its channel, but the channel goes behind those that were ready before.
     pub(in crate::machine) resumed: u64,
-    pub(in crate::machine) marks: Marks,
+    pub(in crate::machine) marks: SearchMarks,
     pub(crate) state: ItemState,
     /// When the state ends, if it is timed. Otherwise zero.
     pub(in crate::machine) until: ClusterTime,

@@ -5,13 +5,13 @@ use crate::base::hash::hash64_after;
 use crate::base::ids::ZoneId;
 use crate::collections::table::Ref;
 use crate::machine::Machine;
-use crate::machine::execute::indirect_claims::Resolved;
+use crate::machine::execute::indirect_claims::ResolvedLocks;
 use crate::machine::store::queue_key::QueueKey;
 use crate::machine::store::records::Lock;
-use crate::machine::store::{Turn, Walk};
+use crate::machine::store::{ChannelWalk, RoundRobinTurn};
 use crate::protocol::key::{Key, is_counter};
 use crate::protocol::lock_set::Part;
-use crate::protocol::worker_request::{ChannelOrder, Take};
+use crate::protocol::worker_request::{ChannelOrder, WorkerRequest};
 use alloc::vec::Vec;
 
 /// The number of channels that the random order shuffles.
@@ -24,15 +24,20 @@ impl Machine {
         (zone, workers): (ZoneId, &Key),
         queue_key: QueueKey,
         passed: &mut usize,
-    ) -> Option<Resolved> {
+    ) -> Option<ResolvedLocks> {
         let queue = self.items.queue(zone, workers.queue());
-        let (queue, take) = (queue.filter(|it| it.ready() > 0)?, Take::of(workers)?);
+        let (queue, take) = (
+            queue.filter(|it| it.ready() > 0)?,
+            WorkerRequest::of(workers)?,
+        );
         let fence = self.zones.get(&zone).map_or(0, |zone| zone.fence.get());
         let random = hash64_after(fence, &self.stamp.as_nanos().to_le_bytes());
         let takes_turns = take.order == ChannelOrder::RoundRobin;
         let next = takes_turns.then(|| self.items.next_turn(zone, workers));
         let (order, first, kind) = (take.order, next.unwrap_or(random), None);
-        let ready = self.items.ready(queue, &[], Walk { order, first, kind });
+        let ready = self
+            .items
+            .ready(queue, &[], ChannelWalk { order, first, kind });
         let ready = ready.inspect(|_| *passed += 1);
         let ready = ready.map(|at| &self.items.at(at).channel);
         let mut ready = ready.filter(|channel| self.accepts(zone, &take, channel.as_bytes()));
@@ -44,11 +49,11 @@ impl Machine {
         for channel in first.into_iter().chain(ready) {
             match self.locks_of_channel((zone, channel), queue_key) {
                 Ok(parts) => {
-                    let turn = takes_turns.then(|| Turn {
+                    let turn = takes_turns.then(|| RoundRobinTurn {
                         workers: workers.clone(),
                         channel: channel.clone(),
                     });
-                    return Some(Resolved::free(parts, turn));
+                    return Some(ResolvedLocks::free(parts, turn));
                 }
                 Err(lock) if self.stops_whole_queue(zone, &lock) => return None,
                 Err(_) => {}

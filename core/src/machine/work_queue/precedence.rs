@@ -2,11 +2,11 @@
 //! and channels, so later claims would otherwise take each permit that comes back. A claim that depends on
 //! an unfinished search is decided in a later entry.
 
-use super::search::Unfinished;
+use super::search::SearchUnfinished;
 use crate::base::ids::ZoneId;
 use crate::collections::table::Ref;
 use crate::machine::Machine;
-use crate::machine::execute::indirect_claims::Resolved;
+use crate::machine::execute::indirect_claims::ResolvedLocks;
 use crate::machine::store::queue_key::QueueKey;
 use crate::machine::store::records::Lock;
 use crate::protocol::answer::Refusal;
@@ -21,13 +21,13 @@ impl Machine {
         &mut self,
         (zone, turn): (ZoneId, QueueKey),
         parts: &[Part],
-    ) -> Result<Option<Ref<Lock>>, Unfinished> {
+    ) -> Result<Option<Ref<Lock>>, SearchUnfinished> {
         if !self.remembers_searches() {
             return Ok(self.walk_for_earlier_worker((zone, turn), parts));
         }
         // That claim may be about to take a permit, or to make way at its counter.
         if self.searches.have_claim_before(zone, turn) {
-            return Err(Unfinished);
+            return Err(SearchUnfinished);
         }
         let mut rivals = self.rivals((zone, turn), parts);
         if self.searches.is_resumed {
@@ -43,8 +43,8 @@ impl Machine {
         &mut self,
         (zone, own): (ZoneId, &Key),
         turn: QueueKey,
-        decision: Result<Resolved, Refusal>,
-    ) -> Result<Resolved, Refusal> {
+        decision: Result<ResolvedLocks, Refusal>,
+    ) -> Result<ResolvedLocks, Refusal> {
         let is_unfinished = self.searches.are_unfinished_in(zone);
         if !self.remembers_searches() || !(is_unfinished || self.is_behind()) {
             return decision;
@@ -65,13 +65,13 @@ impl Machine {
             Err(Refusal::Limited { limit, .. }) => {
                 deferred(&limit.counter).is_some_and(|at| self.has_free_permit(at))
             }
-            Ok(Resolved::Free { .. }) if self.searches.have_claim_before(zone, turn) => true,
-            Ok(Resolved::Free { parts, .. }) => {
+            Ok(ResolvedLocks::Free { .. }) if self.searches.have_claim_before(zone, turn) => true,
+            Ok(ResolvedLocks::Free { parts, .. }) => {
                 let mut rivals = self.rivals((zone, turn), parts);
                 rivals.retain(|(lock, _)| self.is_deferred(*lock));
                 !matches!(self.first_with_channel(zone, rivals), Ok(None))
             }
-            Ok(Resolved::Blocked(_)) | Err(_) => false,
+            Ok(ResolvedLocks::Blocked(_)) | Err(_) => false,
         };
         if is_open {
             Err(Refusal::Outdated)
@@ -82,11 +82,11 @@ impl Machine {
 
     /// Checks a lock that keeps a worker from a channel. If it is a counter with room whose earlier claims
     /// are left to a later entry, they may leave a permit for the worker.
-    pub(super) fn check_decided(&self, zone: ZoneId, lock: &Key) -> Result<(), Unfinished> {
+    pub(super) fn check_decided(&self, zone: ZoneId, lock: &Key) -> Result<(), SearchUnfinished> {
         let is_open = |at| self.is_deferred(at) && self.has_free_permit(at);
         let may_be_open = !self.work.is_empty() || self.searches.are_unfinished_in(zone);
         if may_be_open && self.locks.named(zone, lock.as_bytes()).is_some_and(is_open) {
-            return Err(Unfinished);
+            return Err(SearchUnfinished);
         }
         Ok(())
     }
@@ -116,12 +116,12 @@ impl Machine {
         &mut self,
         zone: ZoneId,
         workers: Vec<(Ref<Lock>, QueueKey)>,
-    ) -> Result<Option<Ref<Lock>>, Unfinished> {
+    ) -> Result<Option<Ref<Lock>>, SearchUnfinished> {
         let must_yield = self.searches.yielding.contains(&zone)
             && workers.iter().any(|(lock, _)| self.is_deferred(*lock));
         let may_check = self.searches.checks.left(zone, self.limits.search_steps) > 0;
         if must_yield || !(may_check || workers.is_empty()) {
-            return Err(Unfinished);
+            return Err(SearchUnfinished);
         }
         let mut checks = 0;
         let first = workers.into_iter().find_map(|(lock, front)| {
@@ -134,7 +134,7 @@ impl Machine {
         });
         if matches!(first, Some(Ok(lock)) if self.is_deferred(lock)) {
             self.searches.yielding.insert(zone);
-            return Err(Unfinished);
+            return Err(SearchUnfinished);
         }
         self.searches.checks.spend(zone, checks);
         first.transpose()

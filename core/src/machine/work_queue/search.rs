@@ -17,14 +17,16 @@ use crate::base::level::Level;
 use crate::base::limits::{SEARCH_STEPS_MAX, WORKER_KINDS_KEPT};
 use crate::collections::table::Ref;
 use crate::machine::Machine;
-use crate::machine::execute::indirect_claims::Resolved;
+use crate::machine::execute::indirect_claims::ResolvedLocks;
 use crate::machine::store::queue_key::QueueKey;
 use crate::machine::store::records::{Grant, Lock};
-use crate::machine::store::{ChannelGroup, Room, Scope, Turn, Walk, WorkQueue};
+use crate::machine::store::{
+    ChannelGroup, ChannelWalk, LockAvailability, ReopenScope, RoundRobinTurn, WorkQueue,
+};
 use crate::protocol::command::Mode;
 use crate::protocol::key::{Key, KeyKind, LIMIT_NAME, QUEUE_NAME, is_counter, text_in};
 use crate::protocol::lock_set::Part;
-use crate::protocol::worker_request::{ChannelOrder, Take};
+use crate::protocol::worker_request::{ChannelOrder, WorkerRequest};
 use alloc::borrow::Cow;
 use alloc::vec::Vec;
 
@@ -46,16 +48,16 @@ const TOO_MANY_LIMITS: &str = "-";
 
 /// A search has used up its steps, or depends on claims that are left to a later entry.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::machine) struct Unfinished;
+pub(in crate::machine) struct SearchUnfinished;
 
 /// A channel that a worker could get, with its locks.
 pub(super) type FreeChannel = (Key, Vec<Part>);
 
 /// What a step of a search has found.
 #[derive(Debug)]
-enum Finding {
+enum SearchFinding {
     /// The lock of a group has only this room.
-    Closed(Ref<ChannelGroup>, Room),
+    Closed(Ref<ChannelGroup>, LockAvailability),
     /// A group is one of many open ones.
     Surplus(Ref<ChannelGroup>),
     /// The worker does not accept the channel of this item.
@@ -66,10 +68,10 @@ enum Finding {
 
 /// The work of one search. The search changes nothing, so that dry runs can make it too.
 #[derive(Debug, Default)]
-pub(in crate::machine) struct Search {
+pub(in crate::machine) struct ChannelSearch {
     steps_max: usize,
     steps: usize,
-    findings: Vec<Finding>,
+    findings: Vec<SearchFinding>,
     /// Whether it had no step left for a channel that the worker rejects.
     ends_at_rejection: bool,
     /// The channels to choose from, if a scan has found them already.
@@ -78,7 +80,7 @@ pub(in crate::machine) struct Search {
     pub(super) passed: usize,
 }
 
-impl Search {
+impl ChannelSearch {
     fn with_steps(steps_max: usize) -> Self {
         Self {
             steps_max,
@@ -109,10 +111,10 @@ impl Search {
         self.steps < self.steps_max
     }
 
-    fn note(&mut self, finding: Finding, steps: usize) -> Result<(), Unfinished> {
+    fn note(&mut self, finding: SearchFinding, steps: usize) -> Result<(), SearchUnfinished> {
         if !self.has_steps() {
-            self.ends_at_rejection = matches!(finding, Finding::Rejected(_));
-            return Err(Unfinished);
+            self.ends_at_rejection = matches!(finding, SearchFinding::Rejected(_));
+            return Err(SearchUnfinished);
         }
         self.steps += steps;
         self.findings.push(finding);
@@ -131,9 +133,9 @@ impl Machine {
     pub(in crate::machine) fn searching<T>(
         &mut self,
         (zone, own): (ZoneId, &Key),
-        decide: impl FnOnce(&Self, &mut Search) -> T,
+        decide: impl FnOnce(&Self, &mut ChannelSearch) -> T,
     ) -> (T, usize) {
-        let mut search = Search::default();
+        let mut search = ChannelSearch::default();
         if self.remembers_searches() && own.kind() == KeyKind::Workers {
             search.steps_max = self.searches.steps.left(zone, self.limits.search_steps);
             while search.has_steps() && self.items.continue_reopening(zone) {
@@ -146,9 +148,9 @@ impl Machine {
         (result, passed)
     }
 
-    fn remember(&mut self, (zone, workers): (ZoneId, &Key), search: Search) {
+    fn remember(&mut self, (zone, workers): (ZoneId, &Key), search: ChannelSearch) {
         let findings = search.findings.iter();
-        let rejections = findings.filter(|it| matches!(it, Finding::Rejected(_)));
+        let rejections = findings.filter(|it| matches!(it, SearchFinding::Rejected(_)));
         // Without steps left, the next search must not need the same ones again.
         let needed = if search.has_steps() {
             REJECTIONS_REMEMBERED
@@ -163,11 +165,11 @@ impl Machine {
         let is_known = !search.findings.is_empty() && self.items.kind_of(zone, workers).is_some();
         for finding in search.findings {
             match finding {
-                Finding::Closed(group, room) => self.items.set_room(group, room),
-                Finding::Surplus(group) => self.shrink(group),
-                Finding::Rejected(item) if is_known => self.complete_verdicts(item),
-                Finding::Rejected(_) => {}
-                Finding::Blocked(item, lock) => self.park(item, &lock),
+                SearchFinding::Closed(group, room) => self.items.set_room(group, room),
+                SearchFinding::Surplus(group) => self.shrink(group),
+                SearchFinding::Rejected(item) if is_known => self.complete_verdicts(item),
+                SearchFinding::Rejected(_) => {}
+                SearchFinding::Blocked(item, lock) => self.park(item, &lock),
             }
         }
     }
@@ -214,7 +216,7 @@ impl Machine {
     pub(super) fn complete_verdicts(&mut self, at: Ref<Item>) {
         let item = self.items.at(at);
         let (zone, channel, known) = (item.zone, &item.channel, &item.marks.verdicts);
-        let accepts = |take: &Take| self.accepts(zone, take, channel.as_bytes());
+        let accepts = |take: &WorkerRequest| self.accepts(zone, take, channel.as_bytes());
         let verdicts = self
             .items
             .completed_verdicts((zone, channel), known, accepts);
@@ -234,8 +236,8 @@ impl Machine {
         &self,
         (zone, workers): (ZoneId, &Key),
         queue_key: QueueKey,
-        search: &mut Search,
-    ) -> Result<Option<Resolved>, Unfinished> {
+        search: &mut ChannelSearch,
+    ) -> Result<Option<ResolvedLocks>, SearchUnfinished> {
         if !self.remembers_searches() {
             return Ok(self.walk_channels((zone, workers), queue_key, &mut search.passed));
         }
@@ -245,23 +247,23 @@ impl Machine {
         };
         let kind = self.items.kind_of(zone, workers);
         let known = kind.map(|kind| Cow::Borrowed(&kind.take));
-        let Some(take) = known.or_else(|| Take::of(workers).map(Cow::Owned)) else {
+        let Some(take) = known.or_else(|| WorkerRequest::of(workers).map(Cow::Owned)) else {
             return Ok(None);
         };
         let (order, kind) = (take.order, kind.map(|kind| kind.id));
         let (walk, choices) = self.walk_of((zone, workers), order);
-        let walk = Walk { kind, ..walk };
+        let walk = ChannelWalk { kind, ..walk };
         let free = match search.scanned.take() {
             Some(free) => free,
             None => self.free_channels((queue, &take), (walk, choices), queue_key, search)?,
         };
         let lot = |(channel, _): &FreeChannel| hash64_after(walk.first, channel.as_bytes());
         Ok(free.into_iter().min_by_key(lot).map(|(channel, parts)| {
-            let turn = (order == ChannelOrder::RoundRobin).then(|| Turn {
+            let turn = (order == ChannelOrder::RoundRobin).then(|| RoundRobinTurn {
                 workers: workers.clone(),
                 channel,
             });
-            Resolved::free(parts, turn)
+            ResolvedLocks::free(parts, turn)
         }))
     }
 
@@ -270,7 +272,7 @@ impl Machine {
         &self,
         (zone, workers): (ZoneId, &Key),
         order: ChannelOrder,
-    ) -> (Walk, usize) {
+    ) -> (ChannelWalk, usize) {
         // It does not depend on the time, so that a search has the same result in a later entry.
         let fence = self.zones.get(&zone).map_or(0, |zone| zone.fence.get());
         let (first, choices) = match order {
@@ -279,17 +281,17 @@ impl Machine {
             ChannelOrder::Oldest | ChannelOrder::Priority => (0, 1),
         };
         let kind = None;
-        (Walk { order, first, kind }, choices)
+        (ChannelWalk { order, first, kind }, choices)
     }
 
     /// The first channels of a walk that a worker could get, each with its locks.
     fn free_channels(
         &self,
-        (queue, take): (&WorkQueue, &Take),
-        (walk, most): (Walk, usize),
+        (queue, take): (&WorkQueue, &WorkerRequest),
+        (walk, most): (ChannelWalk, usize),
         queue_key: QueueKey,
-        search: &mut Search,
-    ) -> Result<Vec<FreeChannel>, Unfinished> {
+        search: &mut ChannelSearch,
+    ) -> Result<Vec<FreeChannel>, SearchUnfinished> {
         let (zone, mut free) = (queue.zone, Vec::new());
         let groups = self.open_groups(queue, queue_key, search)?;
         for at in self.items.ready(queue, &groups, walk) {
@@ -298,12 +300,12 @@ impl Machine {
                 let known = self.items.kinds_to_ask((zone, channel), &marks.verdicts);
                 let new = walk.kind.map_or(self.workers.count_in(zone), |_| 0);
                 let steps = 1 + (known.count() + new) / VERDICTS_A_STEP;
-                search.note(Finding::Rejected(at), steps)?;
+                search.note(SearchFinding::Rejected(at), steps)?;
                 continue;
             }
             match self.locks_of_channel((zone, channel), queue_key) {
                 Ok(parts) if self.reviews.delay((zone, queue_key), &parts) => {
-                    return Err(Unfinished);
+                    return Err(SearchUnfinished);
                 }
                 Ok(parts) => free.push((channel.clone(), parts)),
                 Err(lock) => {
@@ -311,7 +313,7 @@ impl Machine {
                     if self.stops_whole_queue(zone, &lock) {
                         break;
                     }
-                    search.note(Finding::Blocked(at, lock), 1)?;
+                    search.note(SearchFinding::Blocked(at, lock), 1)?;
                 }
             }
             if free.len() == most {
@@ -326,12 +328,12 @@ impl Machine {
         &self,
         queue: &WorkQueue,
         queue_key: QueueKey,
-        search: &mut Search,
-    ) -> Result<Vec<Ref<ChannelGroup>>, Unfinished> {
+        search: &mut ChannelSearch,
+    ) -> Result<Vec<Ref<ChannelGroup>>, SearchUnfinished> {
         let needed = if self.items.has_reopening(queue.zone) {
-            Room::None
+            LockAvailability::None
         } else {
-            Room::Before(queue_key)
+            LockAvailability::Before(queue_key)
         };
         let mut open = Vec::new();
         for at in queue.groups_with(needed) {
@@ -339,11 +341,11 @@ impl Machine {
             let room = self.room_at(queue.zone, blocker);
             if room < needed {
                 self.check_decided(queue.zone, blocker)?;
-                search.note(Finding::Closed(at, room), 1)?;
+                search.note(SearchFinding::Closed(at, room), 1)?;
                 continue;
             }
             if open.len() >= GROUPS_MERGED {
-                search.note(Finding::Surplus(at), 1)?;
+                search.note(SearchFinding::Surplus(at), 1)?;
             }
             open.push(at);
         }
@@ -390,7 +392,7 @@ impl Machine {
     }
 
     /// The workers for which [`Self::is_free_for`] holds of a counter or a channel.
-    pub(in crate::machine) fn room_at(&self, zone: ZoneId, key: &Key) -> Room {
+    pub(in crate::machine) fn room_at(&self, zone: ZoneId, key: &Key) -> LockAvailability {
         let found = self.locks.named(zone, key.as_bytes());
         let lock = found.map(|at| self.locks.at(at));
         let has_room = if is_counter(key.as_bytes()) {
@@ -403,9 +405,9 @@ impl Machine {
         let front = lock.and_then(|lock| self.queues.front(self.queues.of(lock)?));
         let front = front.map(|at| self.ticket_at(at));
         match front.filter(|claim| !claim.is_passed_over()) {
-            _ if !has_room => Room::None,
-            Some(claim) => Room::Before(claim.queue_key()),
-            None => Room::All,
+            _ if !has_room => LockAvailability::None,
+            Some(claim) => LockAvailability::Before(claim.queue_key()),
+            None => LockAvailability::All,
         }
     }
 
@@ -431,7 +433,7 @@ impl Machine {
     /// Frees the channels that wait because of a limit or an override which is removed.
     pub(in crate::machine) fn dissolve_groups_of(&mut self, zone: ZoneId, limit: &str) {
         for name in [limit, TOO_MANY_LIMITS] {
-            self.items.reopen_limit(zone, name, Scope::Dissolve);
+            self.items.reopen_limit(zone, name, ReopenScope::Dissolve);
         }
     }
 }

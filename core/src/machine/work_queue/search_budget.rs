@@ -7,7 +7,7 @@ use crate::machine::store::queue_key::QueueKey;
 use crate::machine::store::records::{Ticket, WaitQueue};
 use crate::protocol::answer::{Event, Refusal};
 use crate::protocol::key::KeyKind;
-use crate::protocol::lock_set::Parts;
+use crate::protocol::lock_set::LockSet;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -19,12 +19,12 @@ const WAIT_EXTENSION: Duration = Duration::from_millis(10);
 
 /// The work that zones have done. Each may do half of what the others have left.
 #[derive(Debug, Default)]
-pub(super) struct Shares {
+pub(super) struct ZoneShares {
     used: usize,
     by_zone: BTreeMap<ZoneId, usize>,
 }
 
-impl Shares {
+impl ZoneShares {
     /// What a zone may still do, if an entry may do `total`.
     pub(super) fn left(&self, zone: ZoneId, total: usize) -> usize {
         let own = self.by_zone.get(&zone).copied().unwrap_or(0);
@@ -42,11 +42,11 @@ impl Shares {
 
 /// The searches of the present entry. It is empty between entries.
 #[derive(Debug, Default)]
-pub(in crate::machine) struct Searches {
+pub(in crate::machine) struct SearchBudget {
     /// Steps whose results are remembered, so that any number of them makes progress.
-    pub(super) steps: Shares,
+    pub(super) steps: ZoneShares,
     /// Searches for earlier workers. Once they have begun for a claim, all of them are made.
-    pub(super) checks: Shares,
+    pub(super) checks: ZoneShares,
     /// The zones in which a claim had to yield to a deferred worker. Those checks are not counted, and are
     /// not made again: otherwise later claims could use up the checks that the worker needs itself.
     pub(super) yielding: BTreeSet<ZoneId>,
@@ -64,7 +64,7 @@ pub(in crate::machine) struct Searches {
     resumed: Option<Ref<WaitQueue>>,
 }
 
-impl Searches {
+impl SearchBudget {
     /// Whether a claim for limits that came before `turn` depends on an unfinished search.
     pub(super) fn have_claim_before(&self, zone: ZoneId, turn: QueueKey) -> bool {
         self.first_claims.get(&zone).is_some_and(|it| *it < turn)
@@ -104,7 +104,7 @@ impl Machine {
     /// Whether a claim is that of a worker whose wait [`Self::extend_wait`] may extend.
     pub(in crate::machine) fn may_extend_wait(&self, ticket: &Ticket) -> bool {
         self.remembers_searches()
-            && ticket.asked().is_some_and(Parts::is_for_item)
+            && ticket.asked().is_some_and(LockSet::is_for_item)
             && !(ticket.offered || ticket.is_passed_over())
     }
 

@@ -9,22 +9,22 @@ use crate::base::ids::ZoneId;
 use crate::base::name_pairs::RawPair;
 use crate::collections::table::Ref;
 use crate::machine::Machine;
-use crate::machine::integrity::audit::{Checked, must};
+use crate::machine::integrity::audit::{AuditResult, must};
 use crate::machine::store::queue_key::QueueKey;
 use crate::machine::store::records::Lock;
 use crate::protocol::answer::Event;
 use crate::protocol::key::{Key, KeyKind, LIMIT_NAME, QUEUE_NAME, text_in};
 use crate::protocol::lock_set::Part;
 use crate::protocol::selector::Selector;
-use crate::protocol::worker_request::Take;
+use crate::protocol::worker_request::WorkerRequest;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 /// The locks for which workers wait.
 #[derive(Debug, Default, Eq, PartialEq)]
-pub(in crate::machine) struct Workers {
+pub(in crate::machine) struct WaitingWorkers {
     /// By zone and key. Those of one queue are neighbours.
-    locks: BTreeMap<ZoneId, BTreeMap<Key, Take>>,
+    locks: BTreeMap<ZoneId, BTreeMap<Key, WorkerRequest>>,
     /// The terms of their selectors, by [`queue_of`].
     terms: BTreeMap<(ZoneId, u64), usize>,
 }
@@ -34,7 +34,7 @@ fn queue_of(zone: ZoneId, key: &Key) -> (ZoneId, u64) {
     (zone, hash64(key.queue().as_bytes()))
 }
 
-impl Workers {
+impl WaitingWorkers {
     pub(in crate::machine) fn is_empty(&self) -> bool {
         self.locks.is_empty()
     }
@@ -63,7 +63,7 @@ impl Workers {
     pub(in crate::machine) fn insert(&mut self, zone: ZoneId, key: &[u8]) {
         if KeyKind::of(key) == KeyKind::Workers {
             let key = Key::copied(key);
-            if let Some(take) = Take::of(&key).filter(|_| !self.has(zone, &key)) {
+            if let Some(take) = WorkerRequest::of(&key).filter(|_| !self.has(zone, &key)) {
                 if let Some(terms) = take.selector.as_ref().map(Selector::terms) {
                     *self.terms.entry(queue_of(zone, &key)).or_default() += terms;
                 }
@@ -90,11 +90,15 @@ impl Workers {
         }
     }
 
-    fn in_zone(&self, zone: ZoneId) -> impl Iterator<Item = (&Key, &Take)> {
+    fn in_zone(&self, zone: ZoneId) -> impl Iterator<Item = (&Key, &WorkerRequest)> {
         self.locks.get(&zone).into_iter().flatten()
     }
 
-    pub(super) fn of_queue(&self, zone: ZoneId, name: &str) -> impl Iterator<Item = (&Key, &Take)> {
+    pub(super) fn of_queue(
+        &self,
+        zone: ZoneId,
+        name: &str,
+    ) -> impl Iterator<Item = (&Key, &WorkerRequest)> {
         let first = Key::of_raw([RawPair::text(QUEUE_NAME, name.as_bytes())].into_iter());
         let all = self.locks.get(&zone).zip(first).into_iter();
         let all = all.flat_map(|(all, first)| all.range(first..));
@@ -104,7 +108,12 @@ impl Workers {
 
 impl Machine {
     /// Whether a worker's selector matches a channel, and the worker tolerates its taints.
-    pub(in crate::machine) fn accepts(&self, zone: ZoneId, take: &Take, channel: &[u8]) -> bool {
+    pub(in crate::machine) fn accepts(
+        &self,
+        zone: ZoneId,
+        take: &WorkerRequest,
+        channel: &[u8],
+    ) -> bool {
         let taints = || self.metadata.get(zone, channel).map(|data| &data.taints);
         take.selector.as_ref().is_none_or(|it| it.matches(channel))
             && taints().is_none_or(|taints| take.tolerates.tolerate(taints))
@@ -196,7 +205,7 @@ impl Machine {
     fn in_turn<'a>(
         &self,
         zone: ZoneId,
-        workers: impl Iterator<Item = (&'a Key, &'a Take)>,
+        workers: impl Iterator<Item = (&'a Key, &'a WorkerRequest)>,
     ) -> Vec<Ref<Lock>> {
         let fronts = workers.filter_map(|(key, _)| {
             let lock = self.locks.named(zone, key.as_bytes())?;
@@ -288,14 +297,14 @@ impl Machine {
     }
 
     /// The locks for which workers wait, as the wait queues tell them.
-    pub(in crate::machine) fn waiting_workers(&self) -> Workers {
-        let mut workers = Workers::default();
+    pub(in crate::machine) fn waiting_workers(&self) -> WaitingWorkers {
+        let mut workers = WaitingWorkers::default();
         let locks = self.queues.iter().map(|(_, it)| self.locks.at(it.lock));
         locks.for_each(|lock| workers.insert(lock.zone, &lock.key));
         workers
     }
 
-    pub(in crate::machine) fn audit_workers(&self) -> Checked {
+    pub(in crate::machine) fn audit_workers(&self) -> AuditResult {
         let are_known = self.workers == self.waiting_workers();
         must(are_known, "a queue finds its waiting workers")
     }

@@ -21,7 +21,7 @@ const BYTES_A_UNIT: usize = 16;
 const PAUSE: Duration = Duration::from_nanos(1);
 
 #[derive(Debug, Default)]
-pub(in crate::node) struct Applying {
+pub(in crate::node) struct ApplyProgress {
     /// The work of this round.
     spent: u64,
     /// Set when the budget is used up. Only a tick ends that, because a host may flush several times
@@ -31,7 +31,7 @@ pub(in crate::node) struct Applying {
     loaded: VecDeque<(Slot, Entry)>,
 }
 
-impl Applying {
+impl ApplyProgress {
     pub(in crate::node) const fn wake_at(&self) -> Option<HostTime> {
         self.resume_at
     }

@@ -8,10 +8,10 @@
 use crate::base::ids::{Boot, NodeId, Slot};
 use crate::base::limits::{CHECK_QUORUM, ELECTION_TIMEOUT, WINDOW_SLOTS_MAX};
 use crate::base::time::HostTime;
-use crate::machine::Form;
+use crate::machine::StateScope;
 use crate::node::Node;
-use crate::node::output::Halt;
-use crate::replica::message::Digest;
+use crate::node::output::HaltReason;
+use crate::replica::message::StateDigest;
 use alloc::collections::{BTreeMap, VecDeque};
 
 /// What a peer reported about its state.
@@ -22,7 +22,7 @@ struct PeerDigest {
     /// When the peer last reported.
     at: HostTime,
     /// The digest of a slot that this server has not reached yet.
-    ahead: Option<Digest>,
+    ahead: Option<StateDigest>,
     /// The last slot at which both states were equal. This remains true when the peer is gone.
     agreed: Option<Slot>,
     /// The first slot at which the states differed.
@@ -50,7 +50,7 @@ pub(in crate::node) struct Digests {
 }
 
 impl Digests {
-    fn note(&mut self, Digest { slot, hash }: Digest) {
+    fn note(&mut self, StateDigest { slot, hash }: StateDigest) {
         if slot != self.last.next() {
             self.own.clear(); // a snapshot replaced the slots in between
         }
@@ -63,7 +63,7 @@ impl Digests {
 
     /// Whether a peer's digest equals this server's for the same slot. None if this server no
     /// longer has a digest for that slot.
-    fn compare(&self, theirs: Digest) -> Option<bool> {
+    fn compare(&self, theirs: StateDigest) -> Option<bool> {
         let back = self.last.get().checked_sub(theirs.slot.get())?;
         let index = self
             .own
@@ -72,7 +72,7 @@ impl Digests {
         self.own.get(index).map(|own| *own == theirs.hash)
     }
 
-    fn hear(&mut self, now: HostTime, (from, boot): (NodeId, Boot), digest: Digest) {
+    fn hear(&mut self, now: HostTime, (from, boot): (NodeId, Boot), digest: StateDigest) {
         let last = self.last;
         let mut heard = self.heard.get(&from).copied().unwrap_or_default();
         if boot < heard.boot {
@@ -138,8 +138,8 @@ impl Digests {
 impl Node {
     /// Records the digest after an entry was applied, or of an initial state.
     pub(in crate::node) fn note_digest(&mut self) {
-        if self.machine.form() == Form::Full {
-            let digest = Digest {
+        if self.machine.form() == StateScope::Full {
+            let digest = StateDigest {
                 slot: self.machine.applied(),
                 hash: self.machine.digest(),
             };
@@ -160,7 +160,7 @@ impl Node {
         &mut self,
         from: NodeId,
         boot: Boot,
-        digest: Option<Digest>,
+        digest: Option<StateDigest>,
     ) {
         let shared = self.machine.shared();
         let is_member = |node: &NodeId| shared.member(*node).is_some();
@@ -178,7 +178,7 @@ impl Node {
         self.digests.alone = None;
         if self.digests.is_alone(self.now) {
             let slot = self.machine.applied();
-            self.halt(Halt::StateDiverged { slot });
+            self.halt(HaltReason::StateDiverged { slot });
         }
     }
 }

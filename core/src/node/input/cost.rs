@@ -1,6 +1,6 @@
 //! What a host needs to share a round among requests.
 
-use super::{Ask, Request};
+use super::{ClientRequest, Request};
 use crate::collections::fair_queue::Lane;
 
 /// Checking a signature takes as long as this many plain requests.
@@ -11,7 +11,10 @@ const KEYS_A_UNIT: usize = 8;
 impl Request {
     /// The lane in which the request waits for the node.
     pub const fn lane(&self) -> Lane {
-        let is_renewal = matches!(self.ask, Ask::Renew { .. } | Ask::KeepAlive { .. });
+        let is_renewal = matches!(
+            self.ask,
+            ClientRequest::Renew { .. } | ClientRequest::KeepAlive { .. }
+        );
         Lane::new(self.zone, is_renewal)
     }
 
@@ -21,9 +24,9 @@ impl Request {
         let ask = self.ask.inner();
         let is_signed = self.claimant.is_some()
             || ask.proof().is_some_and(|(proof, _)| proof.bound.is_some())
-            || matches!(ask, Ask::Convert(convert) if convert.bound.is_some())
-            || matches!(ask, Ask::Write { proof: Some(proof), .. } if proof.bound.is_some());
-        let keys = if let Ask::Acquire(acquire) = ask {
+            || matches!(ask, ClientRequest::Convert(convert) if convert.bound.is_some())
+            || matches!(ask, ClientRequest::Write { proof: Some(proof), .. } if proof.bound.is_some());
+        let keys = if let ClientRequest::Acquire(acquire) = ask {
             acquire.parts.count()
         } else {
             0

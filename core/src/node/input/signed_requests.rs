@@ -1,12 +1,12 @@
 //! Requests that prove that their caller has a grant, or the key that its claim names.
 
-use super::{Ask, Query, Request};
+use super::{ClientRequest, Query, Request};
 use crate::base::ids::{Fence, SessionId};
-use crate::base::token::{Act, Bound, PrivateKey, PublicKey, Token, TokenText};
+use crate::base::token::{Bound, PrivateKey, PublicKey, SignedAction, Token, TokenText};
 use crate::protocol::answer::Grant;
 use crate::protocol::command::{Mode, Write};
 use crate::protocol::key::Key;
-use crate::protocol::lock_set::Parts;
+use crate::protocol::lock_set::LockSet;
 use alloc::borrow::ToOwned;
 use alloc::boxed::Box;
 use alloc::format;
@@ -19,7 +19,7 @@ use bytes::Bytes;
 pub struct Convert {
     /// Keys of the grant with their new modes. The grant's first key must be among them. Keys that
     /// are not listed keep their modes.
-    pub parts: Parts,
+    pub parts: LockSet,
     /// The fence of the grant.
     pub fence: Fence,
     /// The session to which it was granted, if any.
@@ -51,7 +51,7 @@ impl Convert {
 }
 
 /// Locks as text for a signature: each in quotes, with its mode.
-fn modes_said(parts: &Parts) -> String {
+fn modes_said(parts: &LockSet) -> String {
     let mut said = String::new();
     for part in parts.iter() {
         let between = if said.is_empty() { "" } else { " " };
@@ -68,14 +68,14 @@ fn modes_said(parts: &Parts) -> String {
 }
 
 /// The text that a client signs to take these locks with `key`: `take "a" exclusive <key>`.
-pub fn claim_said(parts: &Parts, key: &PublicKey) -> String {
+pub fn claim_said(parts: &LockSet, key: &PublicKey) -> String {
     format!("take {} {key}", modes_said(parts))
 }
 
 impl Request {
     /// Whether the request is a claim with a signature that its key did not make.
     pub(in crate::node) fn is_signed_wrongly(&self) -> bool {
-        let (Some(by), Ask::Acquire(claim)) = (&self.claimant, self.ask.inner()) else {
+        let (Some(by), ClientRequest::Acquire(claim)) = (&self.claimant, self.ask.inner()) else {
             return false;
         };
         let said = claim_said(&claim.parts, &by.key);
@@ -139,7 +139,7 @@ impl Proof {
     }
 
     /// Makes a request to convert this grant.
-    pub fn convert(self, parts: Parts, wait_ms: u64) -> Convert {
+    pub fn convert(self, parts: LockSet, wait_ms: u64) -> Convert {
         Convert {
             parts,
             fence: self.fence,
@@ -162,7 +162,7 @@ impl Proof {
     /// The proof with a signature by this private key. None if it is bound to another key, or is
     /// signed already.
     #[must_use]
-    pub fn signed(&self, by: &PrivateKey, act: Act<'_>) -> Option<Self> {
+    pub fn signed(&self, by: &PrivateKey, act: SignedAction<'_>) -> Option<Self> {
         let key = by.public();
         let is_open = |bound: &Bound| bound.key == key && bound.signature.is_none();
         if !self.bound.as_deref().is_none_or(is_open) {
@@ -221,7 +221,7 @@ impl From<Proof> for Verify {
     }
 }
 
-impl Ask {
+impl ClientRequest {
     /// The request with a signature by this private key. None if it carries no proof, or one that
     /// is bound to another key.
     pub fn signed(&self, by: &PrivateKey) -> Option<Self> {
@@ -229,14 +229,16 @@ impl Ask {
         if let Some((proof, act)) = ask.proof_mut() {
             *proof = proof.signed(by, act)?;
         } else if let Self::Convert(convert) = &mut ask {
-            let signed = convert.proof().signed(by, Act::Convert(&convert.said()));
+            let signed = convert
+                .proof()
+                .signed(by, SignedAction::Convert(&convert.said()));
             convert.bound = signed?.bound;
         } else if let Self::Write {
             write,
             proof: Some(proof),
         } = &mut ask
         {
-            *proof = proof.signed(by, Act::Write(&said(write)))?;
+            *proof = proof.signed(by, SignedAction::Write(&said(write)))?;
         } else if let Self::Read(Query::Verify(verify)) | Self::Stale(Query::Verify(verify)) =
             &mut ask
             && verify.bound.is_none()

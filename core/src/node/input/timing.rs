@@ -5,7 +5,7 @@ use crate::base::time::HostTime;
 
 /// When a request was sent and received, and which renewal it follows.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub struct Timing {
+pub struct RequestTiming {
     /// The earliest time at which this server may have received the request. `None` stands for the
     /// time of the node's step.
     pub arrived: Option<HostTime>,

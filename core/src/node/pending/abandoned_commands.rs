@@ -7,7 +7,7 @@
 
 use super::PendingCommands;
 use crate::base::time::ClusterTime;
-use crate::replica::message::Refused;
+use crate::replica::message::ProposalRefusal;
 use alloc::vec::Vec;
 use bytes::Bytes;
 
@@ -35,7 +35,7 @@ impl PendingCommands {
 
     /// A leader refused the command, or it never left this server. Once that holds for each of its
     /// proposals, the command is over.
-    pub(super) fn left_was_lost(&mut self, number: u64, reason: Option<Refused>) {
+    pub(super) fn left_was_lost(&mut self, number: u64, reason: Option<ProposalRefusal>) {
         if let Some(waiting) = self.left.get_mut(&number) {
             match reason {
                 Some(_) => waiting.refused = reason,

@@ -4,22 +4,22 @@
 
 use super::PendingCommands;
 use crate::base::ids::{RequestId, RequestSeq, SessionId, ZoneId};
-use crate::protocol::command::Client;
+use crate::protocol::command::RetryIdentity;
 use alloc::collections::{BTreeSet, VecDeque};
 
 /// What all copies of a request have in common.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-enum RequestName {
+enum RetryKey {
     Key(ZoneId, RequestId),
     Numbered(ZoneId, SessionId, RequestSeq),
 }
 
-impl RequestName {
-    const fn of(zone: ZoneId, client: Client) -> Option<Self> {
+impl RetryKey {
+    const fn of(zone: ZoneId, client: RetryIdentity) -> Option<Self> {
         match client {
-            Client::None => None,
-            Client::Key(id) => Some(Self::Key(zone, id)),
-            Client::Session { id, seq, .. } => Some(Self::Numbered(zone, id, seq)),
+            RetryIdentity::None => None,
+            RetryIdentity::Key(id) => Some(Self::Key(zone, id)),
+            RetryIdentity::Session { id, seq, .. } => Some(Self::Numbered(zone, id, seq)),
         }
     }
 }
@@ -27,17 +27,17 @@ impl RequestName {
 /// The requests of commands, with their numbers. Some have been answered.
 #[derive(Debug, Default)]
 pub(super) struct ClientIndex {
-    by_name: BTreeSet<(RequestName, u64)>,
+    by_name: BTreeSet<(RetryKey, u64)>,
     /// The same, in the order in which they are checked for removal.
-    to_check: VecDeque<(RequestName, u64)>,
+    to_check: VecDeque<(RetryKey, u64)>,
     /// The number of the first command that is not indexed.
     next: u64,
 }
 
 impl PendingCommands {
     /// Whether a request of this client waits for the log, so that the next one repeats it.
-    pub(in crate::node) fn has_request(&mut self, zone: ZoneId, client: Client) -> bool {
-        let Some(name) = RequestName::of(zone, client) else {
+    pub(in crate::node) fn has_request(&mut self, zone: ZoneId, client: RetryIdentity) -> bool {
+        let Some(name) = RetryKey::of(zone, client) else {
             return false;
         };
         let (commands, left, index) = (&self.commands, &self.left, &mut self.clients);
@@ -46,7 +46,7 @@ impl PendingCommands {
         let from = core::mem::replace(&mut index.next, self.seq + 1);
         let new_left = left.range(from..).map(|(number, it)| (*number, it));
         for (number, waiting) in commands.iter_from(from).chain(new_left) {
-            if let Some(name) = RequestName::of(waiting.caller.zone, waiting.caller.client) {
+            if let Some(name) = RetryKey::of(waiting.caller.zone, waiting.caller.client) {
                 index.by_name.insert((name, number));
                 index.to_check.push_back((name, number));
             }

@@ -14,7 +14,7 @@ use alloc::collections::{BTreeSet, VecDeque};
 
 /// The reports that are not proposed yet. Zones take turns.
 #[derive(Debug, Default)]
-pub(super) struct Departures {
+pub(super) struct DepartureReports {
     callers: FairQueue<AbandonedTicket>,
     /// Sessions that have lost their last connection to this server. They wait for a leader.
     sessions: FairQueue<(ZoneId, SessionId)>,
@@ -51,7 +51,7 @@ impl Node {
 
     /// Reports that a session has no connection to this server any more.
     pub(in crate::node) fn report_detached(&mut self, zone: ZoneId, session: SessionId) {
-        let Departures {
+        let DepartureReports {
             sessions, queued, ..
         } = &mut self.pending.departures;
         if self.machine.lives_connected(zone, session) && queued.insert((zone, session)) {

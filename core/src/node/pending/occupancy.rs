@@ -3,18 +3,18 @@
 use super::ReplyTo;
 use crate::base::ids::ZoneId;
 use crate::collections::fair_queue::{Lane, LaneCounts, has_room};
-use crate::node::Queues;
+use crate::node::QueueLimits;
 use crate::protocol::command::Operation;
 
 #[derive(Debug, Default, Eq, PartialEq)]
-pub(super) struct Occupancy {
+pub(super) struct LaneOccupancy {
     commands: LaneCounts,
     /// How many of the commands are this server's own.
     orders: usize,
     waiters: LaneCounts,
 }
 
-impl Occupancy {
+impl LaneOccupancy {
     pub(super) fn add_command(&mut self, caller: &ReplyTo) {
         self.commands.add(caller.lane);
         self.orders += usize::from(!caller.is_request);
@@ -34,7 +34,7 @@ impl Occupancy {
     }
 
     /// Whether another request of `lane` may be proposed.
-    pub(super) fn has_room(&self, lane: Lane, operation: &Operation, queues: &Queues) -> bool {
+    pub(super) fn has_room(&self, lane: Lane, operation: &Operation, queues: &QueueLimits) -> bool {
         let (total, own) = (self.commands.total(), self.commands.of(lane));
         // This server's own commands are never refused, so they count only against their own lane.
         let has_slot = has_room((total - self.orders).max(own), own, queues.commands);

@@ -7,8 +7,8 @@ use crate::collections::fair_queue::Lane;
 use crate::config::Identity;
 use crate::node::input::Request;
 use crate::node::request::deadlines::Deadline;
-use crate::protocol::command::Client;
-use crate::replica::message::{Proposal, Refused};
+use crate::protocol::command::RetryIdentity;
+use crate::replica::message::{Proposal, ProposalRefusal};
 use alloc::boxed::Box;
 use bytes::Bytes;
 
@@ -21,7 +21,7 @@ pub(in crate::node) struct ReplyTo {
     pub(in crate::node) zone: ZoneId,
     pub(in crate::node) lane: Lane,
     /// How its retries are recognized.
-    pub(in crate::node) client: Client,
+    pub(in crate::node) client: RetryIdentity,
     pub(in crate::node) identity: Identity,
     /// The request of a user, to check it again if rights change before it is applied.
     pub(in crate::node) to_check: Option<Box<Request>>,
@@ -42,8 +42,8 @@ pub(in crate::node) struct ReplyTo {
 
 /// Whether a claim's locks are offered to a client that is not connected, because it was told to
 /// ask again. A session needs no offer: its claim becomes a grant.
-pub(in crate::node) const fn comes_back(client: Client, returns: bool) -> bool {
-    returns && matches!(client, Client::Key(_))
+pub(in crate::node) const fn comes_back(client: RetryIdentity, returns: bool) -> bool {
+    returns && matches!(client, RetryIdentity::Key(_))
 }
 
 /// A command that was proposed, or will be.
@@ -60,7 +60,7 @@ pub(in crate::node) struct ProposedCommand {
     /// still reach the log.
     pub(super) sends: u32,
     /// Why the last proposal was refused before it was appended, if it was.
-    pub(super) refused: Option<Refused>,
+    pub(super) refused: Option<ProposalRefusal>,
 }
 
 impl ProposedCommand {
@@ -91,9 +91,11 @@ impl ProposedCommand {
     /// not lead, or if a command that was sent later has an answer already. Then this one was lost.
     pub(super) fn retry_at(&self, answered: HostTime) -> HostTime {
         let shift = match self.refused {
-            Some(Refused::NotLeader) => 0,
+            Some(ProposalRefusal::NotLeader) => 0,
             None if self.sent_at < answered => 0,
-            Some(Refused::Busy | Refused::DiskFull) | None => self.sends.saturating_sub(1).min(4),
+            Some(ProposalRefusal::Busy | ProposalRefusal::DiskFull) | None => {
+                self.sends.saturating_sub(1).min(4)
+            }
         };
         self.sent_at.plus(FORWARD_RETRY * 2_u32.pow(shift))
     }

@@ -4,18 +4,17 @@
 use super::AbandonedTicket;
 use crate::base::ids::{Boot, TicketId, ZoneId};
 use crate::base::level::Level;
-use crate::machine::Form;
+use crate::machine::StateScope;
 use crate::node::Node;
-use crate::protocol::command::{Client, CommandId, Operation};
+use crate::protocol::command::{CommandId, Operation, RetryIdentity};
 use alloc::vec::Vec;
 
 /// Commands of this server that may be on their way to the log before it gives up more queue
 /// entries.
 pub(in crate::node) const OPEN_MAX: usize = 256;
 
-/// The progress of this cleanup.
 #[derive(Debug, Default)]
-pub(in crate::node) enum Earlier {
+pub(in crate::node) enum RestartCleanup {
     /// No leader is known yet.
     #[default]
     New,
@@ -33,11 +32,11 @@ impl Node {
             return; // there was no earlier start
         }
         // A server without locks has no callers, and would get no answer.
-        let has_locks = self.machine.form() == Form::Full;
+        let has_locks = self.machine.form() == StateScope::Full;
         let can =
             has_locks && self.replica.leader().is_some() && self.machine.level() >= Level::IN_TIME;
-        if can && matches!(self.earlier, Earlier::New) {
-            self.earlier = Earlier::Greeted;
+        if can && matches!(self.earlier, RestartCleanup::New) {
+            self.earlier = RestartCleanup::Greeted;
             self.leave((ZoneId::default(), TicketId::default()), 0, false);
         }
     }
@@ -45,11 +44,11 @@ impl Node {
     /// A command of this server was applied.
     pub(in crate::node) fn hear_own(&mut self, command_id: CommandId) {
         let is_mine = (command_id.node, command_id.boot) == (self.config.me(), self.boot);
-        if is_mine && matches!(self.earlier, Earlier::Greeted) {
+        if is_mine && matches!(self.earlier, RestartCleanup::Greeted) {
             let known = self.machine.callers_at(command_id.node).into_iter();
             let earlier = known.filter(|(_, _, last)| last.boot < command_id.boot);
             self.earlier =
-                Earlier::Known(earlier.map(|(zone, ticket, _)| (zone, ticket)).collect());
+                RestartCleanup::Known(earlier.map(|(zone, ticket, _)| (zone, ticket)).collect());
         }
     }
 
@@ -57,7 +56,7 @@ impl Node {
     pub(in crate::node) fn leave_earlier(&mut self) {
         self.greet();
         while self.pending.commands() < OPEN_MAX
-            && let Earlier::Known(places) = &mut self.earlier
+            && let RestartCleanup::Known(places) = &mut self.earlier
             && let Some((zone, ticket)) = places.pop()
         {
             self.leave((zone, ticket), 0, false);
@@ -73,7 +72,7 @@ impl Node {
                     zone,
                     ticket,
                     last: command_id.seq,
-                    client: Client::None,
+                    client: RetryIdentity::None,
                 });
             }
         }

@@ -4,7 +4,7 @@ use crate::base::ids::{SessionId, Tag, ZoneId};
 use crate::base::limits::DISMISSALS_MAX;
 use crate::base::time::HostTime;
 use crate::node::Node;
-use crate::node::input::Ask;
+use crate::node::input::ClientRequest;
 use crate::protocol::answer::{Answer, Refusal};
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
@@ -18,7 +18,7 @@ const SWEPT_MAX: usize = 16;
 /// Sessions that depend on a connection, with the connections that their clients have to this
 /// server.
 #[derive(Debug, Default)]
-pub(in crate::node) struct Attached {
+pub(in crate::node) struct AttachedSessions {
     sessions: BTreeMap<SessionKey, BTreeSet<u64>>,
     conns: BTreeMap<u64, BTreeSet<SessionKey>>,
     /// Closed connections, with the sessions that they were not removed from yet.
@@ -27,7 +27,7 @@ pub(in crate::node) struct Attached {
     swept: SessionKey,
 }
 
-impl Attached {
+impl AttachedSessions {
     fn add(&mut self, whose: SessionKey, conn: u64) {
         self.sessions.entry(whose).or_default().insert(conn);
         self.conns.entry(conn).or_default().insert(whose);
@@ -115,8 +115,8 @@ impl Node {
 
     /// Counts the connection of a keep-alive before the log has the keep-alive. Otherwise a message
     /// that an earlier connection was lost could reach the log later, and end the session.
-    pub(in crate::node) fn attach_early(&mut self, zone: ZoneId, tag: Tag, ask: &Ask) {
-        let Ask::KeepAlive { session } = ask else {
+    pub(in crate::node) fn attach_early(&mut self, zone: ZoneId, tag: Tag, ask: &ClientRequest) {
+        let ClientRequest::KeepAlive { session } = ask else {
             return;
         };
         // A session that this server does not know yet may depend on this connection, too.

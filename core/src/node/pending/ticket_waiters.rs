@@ -3,7 +3,7 @@
 use super::PendingCommands;
 use crate::base::ids::{Tag, TicketId, ZoneId};
 use crate::config::Identity;
-use crate::protocol::command::Client;
+use crate::protocol::command::RetryIdentity;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::ops::Bound::{Excluded, Unbounded};
@@ -15,7 +15,7 @@ pub(in crate::node) struct TicketWaiters {
     /// Whether the callers hold the locks already, and convert their grant.
     pub(in crate::node) converts: bool,
     /// For each caller how its retries are recognized, and its identity.
-    pub(in crate::node) tags: BTreeMap<Tag, (Client, Identity)>,
+    pub(in crate::node) tags: BTreeMap<Tag, (RetryIdentity, Identity)>,
     /// The number of the last request for the ticket.
     pub(super) last: u64,
 }
@@ -28,7 +28,7 @@ pub(in crate::node) struct AbandonedTicket {
     /// The number of the last request for the ticket.
     pub(in crate::node) last: u64,
     /// The client of the last caller, which identifies retries.
-    pub(in crate::node) client: Client,
+    pub(in crate::node) client: RetryIdentity,
 }
 
 impl PendingCommands {
@@ -88,7 +88,7 @@ impl PendingCommands {
             waiters.and_then(|waiters| Some((waiters.converts, waiters.tags.get(&tag)?.0)));
         matches!(
             caller,
-            Some((_, Client::Session { .. }) | (true, Client::Key(_)))
+            Some((_, RetryIdentity::Session { .. }) | (true, RetryIdentity::Key(_)))
         )
     }
 

@@ -4,7 +4,7 @@ use super::backlog::ReadyQuery;
 use crate::base::ids::ZoneId;
 use crate::base::limits::PACE_LOOKS_MAX;
 use crate::base::time::ClusterTime;
-use crate::config::{Identity, Reach};
+use crate::config::{Identity, PermittedLocks};
 use crate::machine::ReadBudget;
 use crate::node::Node;
 use crate::node::input::{Query, Verify};
@@ -12,7 +12,7 @@ use crate::node::output::{Failure, Reply};
 use crate::node::rights::{leave_out, leave_out_others};
 use crate::protocol::answer::Refusal;
 use crate::protocol::command::{Command, Operation};
-use crate::query::{self, DryRun, Progress, Reader, SessionContents};
+use crate::query::{self, DryRun, QueryProgress, QueryReader, SessionContents};
 use alloc::boxed::Box;
 use core::task::{Poll, ready};
 
@@ -42,7 +42,7 @@ impl Node {
         let (_, progress) = ready
             .progress
             .get_or_insert_with(|| (change, Box::default()));
-        let reader = Reader {
+        let reader = QueryReader {
             machine: &self.machine,
             zone,
             sight: &sight,
@@ -53,9 +53,9 @@ impl Node {
 
     fn answer_query(
         &self,
-        (identity, reader): (&Identity, Reader<'_>),
+        (identity, reader): (&Identity, QueryReader<'_>),
         query: &Query,
-        progress: &mut Progress,
+        progress: &mut QueryProgress,
         budget: &mut ReadBudget,
     ) -> Poll<Reply> {
         let (zone, sight) = (reader.zone, reader.sight);
@@ -147,7 +147,7 @@ impl Node {
 
     fn verify(
         &self,
-        (zone, sight): (ZoneId, &Reach<'_>),
+        (zone, sight): (ZoneId, &PermittedLocks<'_>),
         verify: &Verify,
         stamp: ClusterTime,
     ) -> Reply {
@@ -169,8 +169,8 @@ impl Node {
     fn dry_run_reply(
         &self,
         command: &Command,
-        reader: Reader<'_>,
-        progress: &mut Progress,
+        reader: QueryReader<'_>,
+        progress: &mut QueryProgress,
         budget: &mut ReadBudget,
     ) -> Poll<Reply> {
         if matches!(command.operation, Operation::Configure(_)) {

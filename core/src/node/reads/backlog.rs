@@ -1,13 +1,13 @@
 //! The queries that this server's state can answer, until a round has time for them and their
 //! connection has room.
 
-use super::round_robin::{Place, Turns};
+use super::round_robin::{QueryPosition, QueryScheduler};
 use crate::base::ids::{ChangeId, Tag, ZoneId};
 use crate::base::time::ClusterTime;
 use crate::config::Identity;
 use crate::machine::Machine;
 use crate::node::input::Query;
-use crate::query::{EventQuery, Progress, Scope};
+use crate::query::{EventQuery, QueryProgress, Scope};
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +16,7 @@ const RECENT_EVENTS: usize = 1024;
 
 /// A class of queries with its own budget in each round, so that it never waits for another one.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Lane {
+pub(super) enum QueryLane {
     /// Queries about one lock and its recent events, a claim, or the configuration.
     Single,
     /// Lists. Each gets one slice.
@@ -26,7 +26,7 @@ pub(super) enum Lane {
     Scan,
 }
 
-impl Lane {
+impl QueryLane {
     pub(super) const ALL: [Self; 3] = [Self::Single, Self::Page, Self::Scan];
 
     /// The lane in which a query begins.
@@ -56,13 +56,13 @@ pub(super) struct ReadyQuery {
     /// The leader's agreed time when it was asked.
     pub(super) stamp: ClusterTime,
     /// How far its search has come, and under which configuration.
-    pub(super) progress: Option<(ChangeId, Box<Progress>)>,
+    pub(super) progress: Option<(ChangeId, Box<QueryProgress>)>,
     arrival: u64,
 }
 
 impl ReadyQuery {
-    const fn place(&self, tag: Tag) -> Place {
-        Place {
+    const fn place(&self, tag: Tag) -> QueryPosition {
+        QueryPosition {
             caller: (tag.conn, self.by.0.principal),
             zone: self.by.1,
             arrival: self.arrival,
@@ -72,12 +72,12 @@ impl ReadyQuery {
 
 #[derive(Debug, Default)]
 struct LaneState {
-    turns: Turns,
+    turns: QueryScheduler,
     /// The work of all rounds. It wraps around.
     work: usize,
     /// That work when this round began.
     work_before: usize,
-    /// Whether its budget has left queries over. It gets the next one from [`Backlog::resume`].
+    /// Whether its budget has left queries over. It gets the next one from [`QueryBacklog::resume`].
     is_resting: bool,
 }
 
@@ -88,8 +88,8 @@ impl LaneState {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Backlog {
-    queries: BTreeMap<Tag, (Lane, Box<ReadyQuery>)>,
+pub(super) struct QueryBacklog {
+    queries: BTreeMap<Tag, (QueryLane, Box<ReadyQuery>)>,
     lanes: [LaneState; 3],
     /// The number of queries that were ever added.
     arrivals: u64,
@@ -101,7 +101,7 @@ pub(super) struct Backlog {
     by_count: BTreeSet<(usize, u64)>,
 }
 
-impl Backlog {
+impl QueryBacklog {
     pub(super) fn len(&self) -> usize {
         self.queries.len()
     }
@@ -115,19 +115,19 @@ impl Backlog {
         self.lanes.iter().any(|lane| lane.turns.has_ready())
     }
 
-    const fn lane_mut(&mut self, lane: Lane) -> &mut LaneState {
+    const fn lane_mut(&mut self, lane: QueryLane) -> &mut LaneState {
         let [single, page, scan] = &mut self.lanes;
         match lane {
-            Lane::Single => single,
-            Lane::Page => page,
-            Lane::Scan => scan,
+            QueryLane::Single => single,
+            QueryLane::Page => page,
+            QueryLane::Scan => scan,
         }
     }
 
     pub(super) fn add(
         &mut self,
         tag: Tag,
-        lane: Lane,
+        lane: QueryLane,
         by: (Identity, ZoneId),
         query: Query,
         stamp: ClusterTime,
@@ -144,7 +144,7 @@ impl Backlog {
         self.insert(tag, lane, Box::new(ready));
     }
 
-    fn insert(&mut self, tag: Tag, lane: Lane, query: Box<ReadyQuery>) {
+    fn insert(&mut self, tag: Tag, lane: QueryLane, query: Box<ReadyQuery>) {
         let is_congested = self.congested.contains(&tag.conn);
         let turns = &mut self.lane_mut(lane).turns;
         turns.insert(query.place(tag), tag, is_congested);
@@ -181,7 +181,7 @@ impl Backlog {
     /// [`Self::end_turn`] must follow.
     pub(super) fn begin_turn(
         &mut self,
-        lane: Lane,
+        lane: QueryLane,
         budget: usize,
     ) -> Option<(Tag, Box<ReadyQuery>)> {
         let state = self.lane_mut(lane);
@@ -195,18 +195,18 @@ impl Backlog {
     /// Counts the work of a turn, and takes its query back if that is `unfinished`.
     pub(super) fn end_turn(
         &mut self,
-        lane: Lane,
+        lane: QueryLane,
         work: usize,
         unfinished: Option<(Tag, Box<ReadyQuery>)>,
     ) {
         let state = self.lane_mut(lane);
         state.work = state.work.wrapping_add(work);
-        if lane != Lane::Scan || unfinished.is_none() {
+        if lane != QueryLane::Scan || unfinished.is_none() {
             state.turns.pass();
         }
         if let Some((tag, mut query)) = unfinished {
-            query.progress = query.progress.take().filter(|_| lane == Lane::Scan);
-            self.insert(tag, Lane::Scan, query);
+            query.progress = query.progress.take().filter(|_| lane == QueryLane::Scan);
+            self.insert(tag, QueryLane::Scan, query);
         }
     }
 
@@ -238,7 +238,7 @@ impl Backlog {
 
 #[cfg(test)]
 impl crate::node::Node {
-    /// The work of all rounds, in the order of [`Lane::ALL`].
+    /// The work of all rounds, in the order of [`QueryLane::ALL`].
     pub(in crate::node) fn read_work(&self) -> [usize; 3] {
         self.reads.backlog.lanes.each_ref().map(|lane| lane.work)
     }

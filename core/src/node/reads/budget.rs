@@ -5,7 +5,7 @@
 //! records that it visited, so a query that counts too little cannot take more than its share. A lane
 //! that leaves queries over rests for [`READ_PAUSE`].
 
-use super::backlog::{Lane, ReadyQuery};
+use super::backlog::{QueryLane, ReadyQuery};
 use crate::base::ids::{Tag, ZoneId};
 use crate::base::limits::READ_PAUSE;
 use crate::base::time::ClusterTime;
@@ -13,7 +13,7 @@ use crate::config::Identity;
 use crate::machine::ReadBudget;
 use crate::node::Node;
 use crate::node::input::Query;
-use crate::node::output::{Failure, Guessed, Reply};
+use crate::node::output::{BadProofTarget, Failure, Reply};
 use core::task::Poll;
 
 impl Node {
@@ -28,7 +28,7 @@ impl Node {
         if matches!(query, Query::Snapshot) && self.await_snapshot(tag) {
             return;
         }
-        let lane = Lane::of(&query, by.1, &self.machine);
+        let lane = QueryLane::of(&query, by.1, &self.machine);
         let by = (by.0.clone(), by.1);
         self.reads.backlog.add(tag, lane, by, query, stamp);
         self.serve_backlog();
@@ -78,7 +78,7 @@ impl Node {
 
     fn serve_backlog(&mut self) {
         let most = self.limits.queues.read_work;
-        for lane in Lane::ALL {
+        for lane in QueryLane::ALL {
             while let Some((tag, mut ready)) = self.reads.backlog.begin_turn(lane, most) {
                 let mut budget = ReadBudget::new(most);
                 let slice = || self.resume_query(&mut ready, &mut budget);
@@ -104,7 +104,7 @@ impl Node {
         }
         if let (Query::Verify(verify), Reply::Failed(Failure::BadProof)) = (ready.query, &reply) {
             let (key, fence) = (verify.key, verify.fence);
-            self.note_wrong(ready.by.1, Guessed::Grant { key, fence });
+            self.note_wrong(ready.by.1, BadProofTarget::Grant { key, fence });
         }
         self.reply(tag, reply);
     }

@@ -13,7 +13,7 @@ type Caller = (u64, Principal);
 
 /// Where a query waits. The default is the least value.
 #[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
-pub(super) struct Place {
+pub(super) struct QueryPosition {
     pub(super) caller: Caller,
     pub(super) zone: ZoneId,
     /// Counts the queries as they become ready. The number of the request would not do: all searches
@@ -22,8 +22,8 @@ pub(super) struct Place {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Turns {
-    queued: BTreeMap<Place, Tag>,
+pub(super) struct QueryScheduler {
+    queued: BTreeMap<QueryPosition, Tag>,
     /// The zones and callers that have queries, and room for their answers.
     ready: BTreeSet<(ZoneId, Caller)>,
     /// The zone that had the last turn.
@@ -32,19 +32,19 @@ pub(super) struct Turns {
     current: BTreeMap<ZoneId, Bound<Caller>>,
 }
 
-impl Turns {
+impl QueryScheduler {
     pub(super) fn has_ready(&self) -> bool {
         !self.ready.is_empty()
     }
 
-    pub(super) fn insert(&mut self, place: Place, tag: Tag, is_congested: bool) {
+    pub(super) fn insert(&mut self, place: QueryPosition, tag: Tag, is_congested: bool) {
         self.queued.insert(place, tag);
         if !is_congested {
             self.ready.insert((place.zone, place.caller));
         }
     }
 
-    pub(super) fn remove(&mut self, place: Place) {
+    pub(super) fn remove(&mut self, place: QueryPosition) {
         self.queued.remove(&place);
         if self.first_of(place.zone, place.caller).is_none() {
             self.ready.remove(&(place.zone, place.caller));
@@ -52,7 +52,7 @@ impl Turns {
     }
 
     fn first_of(&self, zone: ZoneId, caller: Caller) -> Option<Tag> {
-        let place = |arrival| Place {
+        let place = |arrival| QueryPosition {
             caller,
             zone,
             arrival,
@@ -85,17 +85,18 @@ impl Turns {
     }
 
     pub(super) fn set_congested(&mut self, conn: u64, is_congested: bool) {
-        let first_from = |from: Bound<Place>| {
+        let first_from = |from: Bound<QueryPosition>| {
             let (place, _) = self.queued.range((from, Unbounded)).next()?;
             (place.caller.0 == conn).then_some(*place)
         };
-        let first = first_from(Included(Place {
+        let first = first_from(Included(QueryPosition {
             caller: (conn, Principal::default()),
-            ..Place::default()
+            ..QueryPosition::default()
         }));
         let arrival = u64::MAX;
-        let next = |place: &Place| first_from(Excluded(Place { arrival, ..*place }));
-        for Place { caller, zone, .. } in successors(first, next) {
+        let next =
+            |place: &QueryPosition| first_from(Excluded(QueryPosition { arrival, ..*place }));
+        for QueryPosition { caller, zone, .. } in successors(first, next) {
             if is_congested {
                 self.ready.remove(&(zone, caller));
             } else {

@@ -8,9 +8,9 @@ fn at(ms: u64) -> HostTime {
 }
 
 /// Sends one query to the leader under `nonce`.
-fn send(reads: &mut Reads, nonce: u64, ms: u64) {
+fn send(reads: &mut PendingReads, nonce: u64, ms: u64) {
     let (conn, request) = (1, nonce);
-    let batch = Batch {
+    let batch = ReadBatch {
         asked: alloc::vec![(Tag { conn, request }, nonce)],
         sent_at: at(ms),
         at: None,
@@ -22,7 +22,7 @@ fn send(reads: &mut Reads, nonce: u64, ms: u64) {
 /// round trip took longer, no answer would ever be in time.
 #[test]
 fn each_try_has_twice_the_time_until_one_is_answered() {
-    let mut reads = Reads::new(Boot::new(1));
+    let mut reads = PendingReads::new(Boot::new(1));
     let mut is_asked_again = |nonce, sent, ms| {
         send(&mut reads, nonce, sent);
         reads.take_overdue(at(ms));
@@ -39,9 +39,9 @@ fn each_try_has_twice_the_time_until_one_is_answered() {
 
 #[test]
 fn zones_take_turns_and_so_do_the_connections_of_a_zone() {
-    let mut turns = round_robin::Turns::default();
+    let mut turns = round_robin::QueryScheduler::default();
     let all = [(1, 1), (1, 1), (1, 1), (1, 2), (1, 2), (2, 1), (2, 1)];
-    let place = |arrival: u64| round_robin::Place {
+    let place = |arrival: u64| round_robin::QueryPosition {
         caller: (all[arrival as usize].1, Principal::Local),
         zone: ZoneId::new(all[arrival as usize].0),
         arrival,

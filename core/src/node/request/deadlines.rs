@@ -14,7 +14,7 @@ use crate::base::level::Level;
 use crate::base::limits::REQUEST_PATIENCE;
 use crate::base::time::{ClusterTime, HostTime};
 use crate::node::Node;
-use crate::node::input::{Ask, Request};
+use crate::node::input::{ClientRequest, Request};
 use crate::node::output::Failure;
 use alloc::collections::VecDeque;
 use core::time::Duration;
@@ -64,10 +64,12 @@ impl Deadline {
 
 /// Whether a late copy of this request could do harm. Renewals never shorten unless they name their
 /// predecessor, and a session is closed only once.
-const fn needs_deadline(ask: &Ask) -> bool {
+const fn needs_deadline(ask: &ClientRequest) -> bool {
     let is_harmless = matches!(
         ask,
-        Ask::Renew { .. } | Ask::KeepAlive { .. } | Ask::CloseSession { .. }
+        ClientRequest::Renew { .. }
+            | ClientRequest::KeepAlive { .. }
+            | ClientRequest::CloseSession { .. }
     );
     !is_harmless && !ask.is_read()
 }

@@ -9,7 +9,7 @@ use crate::node::output::{Failure, Reply};
 
 /// Whether a leader serves this server.
 #[derive(Debug, Default)]
-pub(in crate::node) struct Led {
+pub(in crate::node) struct LeaderStatus {
     /// Since when none has.
     lost_at: Option<HostTime>,
     /// Whether one has since this server's start.

@@ -5,7 +5,7 @@
 //! for a retry or a late grant, and checks a presented one before it proposes anything.
 
 use crate::base::ids::{SessionId, ZoneId};
-use crate::base::token::{Act, PrivateKey, PublicKey};
+use crate::base::token::{PrivateKey, PublicKey, SignedAction};
 use crate::machine::Machine;
 use crate::node::input::{Proof, Token, Verify};
 use crate::protocol::answer::Grant;
@@ -15,7 +15,7 @@ use sha2::Sha256;
 
 /// The role of the second token key during a rotation.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Second {
+pub enum SecondKeyRole {
     /// New tokens will be computed from it after the next step.
     New,
     /// New tokens were computed from it before the last step.
@@ -29,7 +29,7 @@ pub enum Second {
 pub struct Secrets {
     token_key: [u8; 32],
     /// The second key, whose tokens are accepted too.
-    other: Option<(Second, [u8; 32])>,
+    other: Option<(SecondKeyRole, [u8; 32])>,
 }
 
 impl Secrets {
@@ -43,7 +43,7 @@ impl Secrets {
 
     /// Adds a second key, whose tokens are accepted too.
     #[must_use]
-    pub const fn accepting(self, second: Second, token_key: [u8; 32]) -> Self {
+    pub const fn accepting(self, second: SecondKeyRole, token_key: [u8; 32]) -> Self {
         Self {
             other: Some((second, token_key)),
             ..self
@@ -51,7 +51,7 @@ impl Secrets {
     }
 
     /// The role of the second key, if there is one.
-    pub fn second(&self) -> Option<Second> {
+    pub fn second(&self) -> Option<SecondKeyRole> {
         self.other.map(|(second, _)| second)
     }
 
@@ -89,20 +89,20 @@ impl core::fmt::Debug for Secrets {
 }
 
 /// Computes and checks the tokens of grants and the secrets of sessions.
-pub struct Proofs {
+pub struct TokenAuthority {
     /// The HMAC state after the key. With it, a token costs only the two halves of its own hash.
     keyed: Hmac<Sha256>,
     /// The same for the second key.
     other: Option<Hmac<Sha256>>,
 }
 
-impl core::fmt::Debug for Proofs {
+impl core::fmt::Debug for TokenAuthority {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
         f.write_str("Proofs(..)")
     }
 }
 
-impl Proofs {
+impl TokenAuthority {
     /// Uses the token key of these secrets.
     pub fn new(secrets: &Secrets) -> Self {
         Self {
@@ -124,7 +124,7 @@ impl Proofs {
     /// Whether a server of this cluster made `proof` for exactly this grant. If the token is bound
     /// to a key, that key must also have signed `act`. The signature is checked last, because it
     /// costs as much as a hundred tokens.
-    pub fn is_right(&self, zone: ZoneId, proof: &Proof, act: Act<'_>) -> bool {
+    pub fn is_right(&self, zone: ZoneId, proof: &Proof, act: SignedAction<'_>) -> bool {
         let Some(bound) = proof.bound.as_deref() else {
             return self.is_token(zone, proof, None);
         };

@@ -12,13 +12,13 @@ const SECOND: Duration = Duration::from_secs(1);
 /// needs to store only the time when the bucket will be empty. A user whose rights have different
 /// rates has a bucket for each.
 #[derive(Debug, Default)]
-pub(in crate::node) struct Rates<K = ZoneId> {
+pub(in crate::node) struct RateLimiter<K = ZoneId> {
     empty_at: BTreeMap<(K, NonZeroU32), HostTime>,
     /// When the empty buckets were last removed.
     swept_at: HostTime,
 }
 
-impl<K: Ord> Rates<K> {
+impl<K: Ord> RateLimiter<K> {
     /// Whether one more may begin at this rate per second. All of one second may come at once.
     pub(in crate::node) fn has_room(&self, of: K, rate: NonZeroU32, now: HostTime) -> bool {
         let empty_at = self.empty_at.get(&(of, rate)).copied();
@@ -42,12 +42,12 @@ fn after_one_more(empty_at: HostTime, rate: NonZeroU32, now: HostTime) -> HostTi
 
 /// Events that are reported at most once per second and zone, with their number.
 #[derive(Debug, Default)]
-pub(in crate::node) struct Alarms {
-    told: Rates,
+pub(in crate::node) struct AlarmThrottle {
+    told: RateLimiter,
     untold: BTreeMap<ZoneId, u64>,
 }
 
-impl Alarms {
+impl AlarmThrottle {
     /// Counts an event. If it is time to report, this returns how many events there were since the
     /// last report.
     pub(in crate::node) fn raise(&mut self, zone: ZoneId, now: HostTime) -> Option<u64> {
@@ -67,7 +67,7 @@ mod tests {
 
     #[test]
     fn a_second_of_them_may_come_at_once_and_then_so_many_in_a_second() {
-        let mut rates = Rates::default();
+        let mut rates = RateLimiter::default();
         let (zone, rate) = (ZoneId::new(1), NonZeroU32::new(4).unwrap());
         let mut admitted = |ms, zone| {
             let now = HostTime::ZERO.plus(Duration::from_millis(ms));

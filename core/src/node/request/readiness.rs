@@ -7,10 +7,10 @@
 use crate::base::ids::{NodeId, Slot};
 use crate::base::limits::{CHECK_QUORUM, CONFIG_PATIENCE};
 use crate::base::time::HostTime;
-use crate::config::{ConfigRelation, ConfigVersion, Role, Shared};
-use crate::machine::Form;
+use crate::config::{ConfigRelation, ConfigVersion, Role, SharedConfig};
+use crate::machine::StateScope;
 use crate::node::Node;
-use crate::node::input::Ask;
+use crate::node::input::ClientRequest;
 use crate::node::output::NotReady;
 use alloc::collections::BTreeMap;
 
@@ -52,7 +52,7 @@ impl PeerReports {
         now: HostTime,
         peer: NodeId,
         mark: ConfigVersion,
-        shared: &Shared,
+        shared: &SharedConfig,
     ) {
         if shared.member(peer).is_none() {
             return;
@@ -79,7 +79,7 @@ impl PeerReports {
     }
 
     /// Whether this server hears another one that takes clients, or would if it could.
-    fn others_serve(&self, now: HostTime, shared: &Shared) -> bool {
+    fn others_serve(&self, now: HostTime, shared: &SharedConfig) -> bool {
         self.recent(now).any(|(node, _)| {
             let member = shared.member(*node);
             let serves = member.is_some_and(|member| member.role != Role::QuorumOnly);
@@ -88,13 +88,13 @@ impl PeerReports {
     }
 
     /// Whether a peer that this server hears has a newer configuration.
-    pub(in crate::node) fn knows_newer(&self, now: HostTime, shared: &Shared) -> bool {
+    pub(in crate::node) fn knows_newer(&self, now: HostTime, shared: &SharedConfig) -> bool {
         let mut recent = self.recent(now);
         recent.any(|(_, heard)| shared.relation_of(heard.mark) == ConfigRelation::Ahead)
     }
 
     /// Why this server takes no clients. None if it does.
-    fn refusal(&self, now: HostTime, shared: &Shared, quorum: usize) -> Option<NotReady> {
+    fn refusal(&self, now: HostTime, shared: &SharedConfig, quorum: usize) -> Option<NotReady> {
         if self.draining {
             return Some(NotReady::Draining);
         }
@@ -125,7 +125,7 @@ impl PeerReports {
 impl NotReady {
     /// Whether this is a reason to refuse `ask`. Existing grants must not end because a server
     /// hears too few members. Agreed time goes on, and the other servers may hear as few.
-    pub(in crate::node) const fn refuses(&self, ask: &Ask) -> bool {
+    pub(in crate::node) const fn refuses(&self, ask: &ClientRequest) -> bool {
         match self {
             Self::Alone { .. } => ask.is_new_work(),
             // A holder can release a lock here, and need not do so at another server.
@@ -139,7 +139,7 @@ impl Node {
     /// Why this server takes no clients. None if it does. Linearizable requests would be safe
     /// anyway, but this refuses early, and refuses all requests.
     pub fn not_ready(&self) -> Option<NotReady> {
-        if self.machine.form() == Form::Witness {
+        if self.machine.form() == StateScope::Witness {
             return Some(NotReady::OnlyVotes);
         }
         let (shared, quorum) = (self.machine.shared(), self.config.quorum());

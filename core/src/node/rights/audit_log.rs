@@ -4,7 +4,7 @@
 use super::{Forbidden, RequiredRight, need};
 use crate::base::ids::TraceId;
 use crate::config::{Principal, Unauthenticated, Verb};
-use crate::node::input::{Admin, Ask, Query, Request};
+use crate::node::input::{Admin, ClientRequest, Query, Request};
 use crate::node::output::OperatorEvent;
 use crate::protocol::key::Key;
 use alloc::boxed::Box;
@@ -13,18 +13,18 @@ use core::net::IpAddr;
 
 /// A request that the host writes to the audit log.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Audited {
+pub struct AuditRecord {
     /// The address of the client.
     pub from: Option<IpAddr>,
     /// The ID of the request in the logs.
     pub trace: TraceId,
     /// Why it is logged.
-    pub finding: Finding,
+    pub finding: AuditReason,
 }
 
 /// Why a request is written to the audit log.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Finding {
+pub enum AuditReason {
     /// No rule allows it.
     Refused(Forbidden),
     /// No rule allows it, but it was done, because rights only warn.
@@ -45,8 +45,8 @@ pub enum Finding {
     },
 }
 
-pub(super) fn note(request: &Request, finding: Finding) -> OperatorEvent {
-    OperatorEvent::Audited(Box::new(Audited {
+pub(super) fn note(request: &Request, finding: AuditReason) -> OperatorEvent {
+    OperatorEvent::Audited(Box::new(AuditRecord {
         from: request.from,
         trace: request.trace,
         finding,
@@ -56,13 +56,15 @@ pub(super) fn note(request: &Request, finding: Finding) -> OperatorEvent {
 /// Why an allowed request is logged, if it is: the client has the token key and does more than
 /// read, or the request changes users or makes a backup. Reads change nothing and a release needs only its token, so
 /// for those the line that the transport logs for each connection is enough.
-pub(super) fn allowed(request: &Request, user: &str, zone: &str) -> Option<Finding> {
-    let is_of_users = matches!(&request.ask, Ask::Admin(Admin::Configure(change)) if change.change.is_of_rights());
-    let is_backup = matches!(request.ask, Ask::Read(Query::Snapshot));
+pub(super) fn allowed(request: &Request, user: &str, zone: &str) -> Option<AuditReason> {
+    let is_of_users = matches!(&request.ask, ClientRequest::Admin(Admin::Configure(change)) if change.change.is_of_rights());
+    let is_backup = matches!(request.ask, ClientRequest::Read(Query::Snapshot));
     // A holder repeats these all the time.
     let is_everyday = matches!(
         request.ask,
-        Ask::Renew { .. } | Ask::KeepAlive { .. } | Ask::Explain { .. }
+        ClientRequest::Renew { .. }
+            | ClientRequest::KeepAlive { .. }
+            | ClientRequest::Explain { .. }
     );
     if is_everyday || request.principal != Principal::Root && !is_of_users && !is_backup {
         return None;
@@ -73,7 +75,7 @@ pub(super) fn allowed(request: &Request, user: &str, zone: &str) -> Option<Findi
         RequiredRight::Everything(verb) => (verb, None),
         RequiredRight::Secret => (Verb::Admin, None),
     };
-    (verb != Verb::Read).then(|| Finding::Allowed {
+    (verb != Verb::Read).then(|| AuditReason::Allowed {
         user: user.into(),
         verb,
         lock,

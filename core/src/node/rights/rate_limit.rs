@@ -3,9 +3,9 @@
 use super::{Node, RequiredRight, need};
 use crate::base::ids::ZoneId;
 use crate::config::{Enforcement, UserQuota, Verb, command};
-use crate::node::input::Ask;
+use crate::node::input::ClientRequest;
 use crate::node::output::Failure;
-use crate::protocol::command::Client;
+use crate::protocol::command::RetryIdentity;
 use crate::protocol::schema::schema;
 use alloc::boxed::Box;
 use alloc::string::String;
@@ -28,7 +28,7 @@ pub struct UserTooFast {
     pub rate: u32,
 }
 
-impl Ask {
+impl ClientRequest {
     /// Whether it counts for the rates of its user and its zone. Requests that keep a lock or
     /// give it back do not.
     pub(in crate::node) const fn is_counted(&self) -> bool {
@@ -43,27 +43,30 @@ impl Ask {
 
 /// A limit of changes per second, and the user to whom it applies. The name is empty for the limit
 /// of a zone.
-pub(in crate::node) type Rate = (Bytes, NonZeroU32);
+pub(in crate::node) type RateLimit = (Bytes, NonZeroU32);
 
 impl Node {
     /// The limits per second for which a request counts. A retry counts for none.
     pub(in crate::node) fn rates_for(
         &mut self,
         user: &Bytes,
-        (zone, client): (ZoneId, Client),
-        ask: &Ask,
-    ) -> Vec<Rate> {
+        (zone, client): (ZoneId, RetryIdentity),
+        ask: &ClientRequest,
+    ) -> Vec<RateLimit> {
         if !ask.is_counted() {
             return Vec::new();
         }
-        let begins = matches!(ask, Ask::Acquire(_) | Ask::OpenSession { .. });
+        let begins = matches!(
+            ask,
+            ClientRequest::Acquire(_) | ClientRequest::OpenSession { .. }
+        );
         let of_zone = self.machine.shared().rate(zone).filter(|_| begins);
         let of_user = self.rate_of_user(user, zone, ask);
         let of_user = of_user.map(|rate| (user.clone(), rate));
         let rates = of_user
             .into_iter()
             .chain(of_zone.map(|rate| (Bytes::new(), rate)));
-        let rates: Vec<Rate> = rates.collect();
+        let rates: Vec<RateLimit> = rates.collect();
         let mut is_retry =
             || self.machine.has_request(zone, client) || self.pending.has_request(zone, client);
         if rates.is_empty() || is_retry() {
@@ -76,7 +79,7 @@ impl Node {
     pub(in crate::node) fn count_request(
         &mut self,
         zone: ZoneId,
-        rates: Vec<Rate>,
+        rates: Vec<RateLimit>,
     ) -> Result<(), Failure> {
         let of = |user: &Bytes| (zone, user.clone());
         let mut all = rates.iter();
@@ -91,7 +94,7 @@ impl Node {
         Ok(())
     }
 
-    fn rate_of_user(&self, user: &Bytes, zone: ZoneId, ask: &Ask) -> Option<NonZeroU32> {
+    fn rate_of_user(&self, user: &Bytes, zone: ZoneId, ask: &ClientRequest) -> Option<NonZeroU32> {
         let rights = self.machine.shared().rights();
         if user.is_empty() || rights.enforcement() != Enforcement::On {
             return None;

@@ -3,13 +3,13 @@
 use super::DeniedTarget;
 use crate::base::ids::ZoneId;
 use crate::base::limits::DISMISSALS_MAX;
-use crate::config::{Identity, Reach, Unauthenticated, Verb};
-use crate::machine::Found;
+use crate::config::{Identity, PermittedLocks, Unauthenticated, Verb};
+use crate::machine::LockOwnerRef;
 use crate::node::output::Failure;
 use crate::protocol::answer::{Answer, Event, Refusal};
 
 use crate::base::time::{ClusterTime, HostTime};
-use crate::node::{Node, Proofs, Secrets};
+use crate::node::{Node, Secrets, TokenAuthority};
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -25,7 +25,7 @@ impl Node {
 
     /// Uses other token keys. Callers whose API keys have ended with one wait no more.
     pub(in crate::node) fn rotated(&mut self, secrets: &Secrets, authorities: Vec<String>) {
-        self.proofs = Proofs::new(secrets);
+        self.proofs = TokenAuthority::new(secrets);
         self.authorities = authorities;
         self.reauthorize_waiters();
     }
@@ -77,7 +77,7 @@ impl Node {
             {
                 continue;
             }
-            let why = self.bars(by, Found::Ticket(ticket), reach);
+            let why = self.bars(by, LockOwnerRef::Ticket(ticket), reach);
             // A refusal says that nothing was changed, so a claim that may still be granted gets none.
             // A confirm of this server may be on its way to the log.
             let goes_on = || {
@@ -112,7 +112,7 @@ impl Node {
     pub(in crate::node) fn why_barred(
         &self,
         by: (&Identity, ZoneId),
-        found: Found,
+        found: LockOwnerRef,
     ) -> Option<Failure> {
         self.bars(by, found, &self.reach_of(by, Verb::Lock))
     }
@@ -120,8 +120,8 @@ impl Node {
     fn bars(
         &self,
         (identity, zone): (&Identity, ZoneId),
-        found: Found,
-        reach: &Result<Reach<'_>, Unauthenticated>,
+        found: LockOwnerRef,
+        reach: &Result<PermittedLocks<'_>, Unauthenticated>,
     ) -> Option<Failure> {
         let reach = match reach {
             Ok(reach) if reach.has_all() => return None,

@@ -6,12 +6,12 @@
 use super::decided_as;
 use crate::base::ids::{Fence, SessionId, Tag, ZoneId};
 use crate::base::level::Level;
-use crate::config::{Reach, User, Verb};
-use crate::machine::{Found, Machine};
+use crate::config::{PermittedLocks, User, Verb};
+use crate::machine::{LockOwnerRef, Machine};
 use crate::node::Node;
-use crate::node::input::{Ask, Request};
+use crate::node::input::{ClientRequest, Request};
 use crate::node::output::Failure;
-use crate::node::request::Stop;
+use crate::node::request::RejectReason;
 use crate::protocol::command::{Command, Operation};
 use crate::protocol::key::Key;
 use alloc::boxed::Box;
@@ -38,27 +38,27 @@ type CheckKey = (SessionKey, u64);
 
 /// How far the grants of a session are known to be within a reach.
 #[derive(Clone, Copy, Debug, Default)]
-struct Check {
+struct SessionCheck {
     /// All grants up to this fence are.
     upto: Fence,
-    walk: Option<Walk>,
+    walk: Option<CheckedRange>,
     /// The check is valid while this equals [`Machine::late_joins`].
     late_joins: u64,
 }
 
 /// The grants above `next` and up to `top` are within the reach, too.
 #[derive(Clone, Copy, Debug)]
-struct Walk {
+struct CheckedRange {
     top: Fence,
     next: Fence,
 }
 
-impl Check {
+impl SessionCheck {
     /// Checks further grants, the newest first. Stops at a lock outside of `reach`, and returns it.
     fn resume(
         &mut self,
         (machine, session): (&Machine, SessionKey),
-        reach: &Reach<'_>,
+        reach: &PermittedLocks<'_>,
         budget: &mut usize,
     ) -> Poll<Option<Key>> {
         loop {
@@ -72,7 +72,7 @@ impl Check {
             let walk = walk.filter(|walk| walk.next == first);
             let top = walk.map_or(first, |walk| walk.top);
             for (next, keys) in grants {
-                self.walk = Some(Walk { top, next });
+                self.walk = Some(CheckedRange { top, next });
                 if *budget == 0 {
                     return Poll::Pending;
                 }
@@ -90,21 +90,21 @@ impl Check {
 
 #[derive(Debug, Default)]
 pub(in crate::node) struct CheckedSessions {
-    recent: BTreeMap<CheckKey, Check>,
+    recent: BTreeMap<CheckKey, SessionCheck>,
     /// What `recent` had when it was last full.
-    older: BTreeMap<CheckKey, Check>,
+    older: BTreeMap<CheckKey, SessionCheck>,
     waiting: BTreeMap<Tag, Box<Request>>,
     /// The request that had the last turn.
     last: Option<Tag>,
 }
 
 impl CheckedSessions {
-    fn get(&self, machine: &Machine, key: CheckKey) -> Option<Check> {
+    fn get(&self, machine: &Machine, key: CheckKey) -> Option<SessionCheck> {
         let check = self.recent.get(&key).or_else(|| self.older.get(&key))?;
         (check.late_joins == machine.late_joins(key.0)).then_some(*check)
     }
 
-    fn insert(&mut self, key: CheckKey, check: Check) {
+    fn insert(&mut self, key: CheckKey, check: SessionCheck) {
         self.recent.insert(key, check);
         if self.recent.len() >= CHECKS_KEPT {
             self.older = take(&mut self.recent);
@@ -136,10 +136,10 @@ impl CheckedSessions {
 }
 
 /// The session for whose locks a request needs a right, and the verb of that.
-fn session_of(ask: &Ask) -> Option<(SessionId, Verb)> {
-    if let Ask::KeepAlive { session } = ask {
+fn session_of(ask: &ClientRequest) -> Option<(SessionId, Verb)> {
+    if let ClientRequest::KeepAlive { session } = ask {
         Some((*session, Verb::Lock))
-    } else if let Ask::Kill(kill) = ask {
+    } else if let ClientRequest::Kill(kill) = ask {
         Some((kill.session, Verb::Force))
     } else {
         None
@@ -148,10 +148,10 @@ fn session_of(ask: &Ask) -> Option<(SessionId, Verb)> {
 
 impl Node {
     /// Stops a request if many locks of its session are unchecked.
-    pub(super) fn check_session(&mut self, request: &Request) -> Result<(), Stop> {
+    pub(super) fn check_session(&mut self, request: &Request) -> Result<(), RejectReason> {
         let mut budget = KEYS_AT_ONCE;
         if self.resume_check(request, &mut budget).is_pending() {
-            return Err(Stop::Unchecked(Box::new(request.clone())));
+            return Err(RejectReason::Unchecked(Box::new(request.clone())));
         }
         Ok(())
     }
@@ -207,7 +207,7 @@ impl Node {
         result.map(drop)
     }
 
-    fn known_check(&self, session: SessionKey, reach: &Reach<'_>) -> Option<Check> {
+    fn known_check(&self, session: SessionKey, reach: &PermittedLocks<'_>) -> Option<SessionCheck> {
         let key = (session, reach.fingerprint());
         self.checked_sessions.get(&self.machine, key)
     }
@@ -226,8 +226,13 @@ impl Node {
 
     /// A lock of `found` that is outside of `reach`, if there is one. For a session,
     /// [`Self::check_session`] has left little to do.
-    pub(super) fn lock_beyond(&self, reach: &Reach<'_>, zone: ZoneId, found: Found) -> Option<Key> {
-        let (Found::HeldBy(id) | Found::Session(id)) = found else {
+    pub(super) fn lock_beyond(
+        &self,
+        reach: &PermittedLocks<'_>,
+        zone: ZoneId,
+        found: LockOwnerRef,
+    ) -> Option<Key> {
+        let (LockOwnerRef::HeldBy(id) | LockOwnerRef::Session(id)) = found else {
             return self.machine.lock_besides(zone, found, |key| reach.has(key));
         };
         let (session, mut budget) = ((zone, id), usize::MAX);
@@ -236,7 +241,7 @@ impl Node {
             return Some(key);
         }
         let wanted = self.machine.keys_wanted_in(session);
-        let mut wanted = wanted.take_while(|_| found == Found::Session(id));
+        let mut wanted = wanted.take_while(|_| found == LockOwnerRef::Session(id));
         wanted.find(|key| !reach.has(key)).map(Key::copied)
     }
 }

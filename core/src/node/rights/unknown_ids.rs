@@ -3,9 +3,9 @@
 use super::{RequiredRight, need};
 use crate::base::ids::ZoneId;
 use crate::config::Verb;
-use crate::machine::Found;
+use crate::machine::LockOwnerRef;
 use crate::node::Node;
-use crate::node::input::{Ask, Request};
+use crate::node::input::{ClientRequest, Request};
 use crate::node::output::{Failure, Reply};
 use crate::protocol::answer::{Answer, Refusal};
 use crate::query::DryRun;
@@ -13,7 +13,7 @@ use crate::query::DryRun;
 impl Node {
     /// Whether a request is about another client's claim, session or grant that this server may not
     /// know yet, so that it cannot tell the locks.
-    pub(super) fn may_come(&self, (user, zone): (&str, ZoneId), ask: &Ask) -> bool {
+    pub(super) fn may_come(&self, (user, zone): (&str, ZoneId), ask: &ClientRequest) -> bool {
         let rights = self.machine.shared().rights();
         let has_all = |verb| rights.reach(user, verb, Some(zone)).has_all();
         let unknown = self.unknown_number(zone, ask);
@@ -22,18 +22,18 @@ impl Node {
 
     /// What a request names that is beyond the applied log, and the verb that it needs for it. This
     /// excludes requests with a proof, which do not depend on a number that others could guess.
-    fn unknown_number(&self, zone: ZoneId, ask: &Ask) -> Option<(Verb, Found)> {
+    fn unknown_number(&self, zone: ZoneId, ask: &ClientRequest) -> Option<(Verb, LockOwnerRef)> {
         let RequiredRight::Locks { verb, found, .. } = need(ask) else {
             return None;
         };
-        let is_numbered = |found: &Found| match verb {
+        let is_numbered = |found: &LockOwnerRef| match verb {
             Verb::Read => false, // the answer itself omits hidden locks
-            Verb::Lock => matches!(found, Found::Ticket(_)),
+            Verb::Lock => matches!(found, LockOwnerRef::Ticket(_)),
             Verb::Force | Verb::Admin => true,
         };
         let mut numbered = found.into_iter().filter(is_numbered);
         let found = numbered.find(|found| self.machine.may_come(zone, *found))?;
-        (!matches!(ask, Ask::Elsewhere { .. })).then_some((verb, found))
+        (!matches!(ask, ClientRequest::Elsewhere { .. })).then_some((verb, found))
     }
 
     /// The answer to such a request, once this server has applied all that was decided before it. If
@@ -41,7 +41,7 @@ impl Node {
     pub(in crate::node) fn answer_unknown_number(&self, request: &Request) -> Reply {
         let (zone, ask) = (request.zone, &request.ask);
         let reply = self.unknown_number(zone, ask).and_then(|(_, found)| {
-            let Ask::Force(force) = ask.inner() else {
+            let ClientRequest::Force(force) = ask.inner() else {
                 return self.as_if_unknown(found, ask);
             };
             let refusal = self.machine.why_not_forced(zone, force)?;
@@ -52,22 +52,24 @@ impl Node {
 
     /// The answer for another client's claim or session on locks that the user may not see. It says
     /// that there is none.
-    pub(super) fn as_if_unknown(&self, found: Found, ask: &Ask) -> Option<Reply> {
+    pub(super) fn as_if_unknown(&self, found: LockOwnerRef, ask: &ClientRequest) -> Option<Reply> {
         let refusal = match (found, ask) {
-            (Found::Ticket(_), ask) if ask.is_query() && !matches!(ask, Ask::Explain { .. }) => {
+            (LockOwnerRef::Ticket(_), ask)
+                if ask.is_query() && !matches!(ask, ClientRequest::Explain { .. }) =>
+            {
                 let (place, slot, stamp) = (None, self.machine.applied(), self.machine.stamp());
                 return Some(Reply::Position { place, slot, stamp });
             }
-            (Found::Ticket(_), _) => Refusal::NoSuchTicket,
-            (Found::Session(_), _) => Refusal::NoSuchSession,
-            (Found::HeldBy(_) | Found::Grant(_), _) => return None,
+            (LockOwnerRef::Ticket(_), _) => Refusal::NoSuchTicket,
+            (LockOwnerRef::Session(_), _) => Refusal::NoSuchSession,
+            (LockOwnerRef::HeldBy(_) | LockOwnerRef::Grant(_), _) => return None,
         };
         Some(self.refuse_without_log(refusal, ask))
     }
 
-    fn refuse_without_log(&self, refusal: Refusal, ask: &Ask) -> Reply {
+    fn refuse_without_log(&self, refusal: Refusal, ask: &ClientRequest) -> Reply {
         let (slot, stamp) = (self.machine.applied(), self.machine.stamp());
-        if matches!(ask, Ask::Explain { .. }) {
+        if matches!(ask, ClientRequest::Explain { .. }) {
             let outcome = DryRun::Fail(refusal);
             return Reply::DryRun {
                 outcome,

@@ -4,9 +4,10 @@ use super::{DeniedTarget, Forbidden, RequiredRight, need_of_watch, right_for_que
 use crate::base::ids::{TicketId, ZoneId};
 use crate::base::time::ClusterTime;
 use crate::config::{
-    Enforcement, Identity, Locks, Principal, Reach, Right, Unauthenticated, User, UserQuota, Verb,
+    Enforcement, Identity, Locks, PermittedLocks, Principal, Right, Unauthenticated, User,
+    UserQuota, Verb,
 };
-use crate::machine::Found;
+use crate::machine::LockOwnerRef;
 use crate::node::Node;
 use crate::node::input::{Query, Watched};
 use crate::node::output::{Failure, Reply};
@@ -32,7 +33,7 @@ impl Node {
     }
 
     /// The locks of a zone that a client may see at the moment.
-    pub(in crate::node) fn sight(&self, by: (&Identity, ZoneId)) -> Reach<'_> {
+    pub(in crate::node) fn sight(&self, by: (&Identity, ZoneId)) -> PermittedLocks<'_> {
         self.reach_of(by, Verb::Read).unwrap_or_default()
     }
 
@@ -42,7 +43,7 @@ impl Node {
         &self,
         by: (&Identity, ZoneId),
         query: &Query,
-    ) -> Result<Reach<'_>, Failure> {
+    ) -> Result<PermittedLocks<'_>, Failure> {
         let sight = self.reach_of(by, Verb::Read);
         self.check_sight(by, &right_for_query(query), sight.as_ref())?;
         Ok(sight.unwrap_or_default())
@@ -53,7 +54,7 @@ impl Node {
         &self,
         by: (&Identity, ZoneId),
         what: &Watched,
-        sight: Result<&Reach<'_>, &Unauthenticated>,
+        sight: Result<&PermittedLocks<'_>, &Unauthenticated>,
     ) -> Result<(), Failure> {
         self.check_sight(by, &need_of_watch(what), sight)
     }
@@ -62,7 +63,7 @@ impl Node {
         &self,
         by: (&Identity, ZoneId),
         need: &RequiredRight<'_>,
-        sight: Result<&Reach<'_>, &Unauthenticated>,
+        sight: Result<&PermittedLocks<'_>, &Unauthenticated>,
     ) -> Result<(), Failure> {
         let sight = sight.map_err(|why| Failure::Unauthenticated(*why))?;
         let RequiredRight::Locks { named, .. } = need else {
@@ -99,13 +100,13 @@ impl Node {
         &self,
         (identity, zone): (&Identity, ZoneId),
         verb: Verb,
-    ) -> Result<Reach<'_>, Unauthenticated> {
+    ) -> Result<PermittedLocks<'_>, Unauthenticated> {
         let rights = self.machine.shared().rights();
         Ok(match self.user(identity.principal)? {
             User::Named(name) if rights.enforcement() == Enforcement::On => {
                 rights.reach(&identity.name(name), verb, Some(zone))
             }
-            User::Named(_) | User::Local | User::Itself => Reach::ALL,
+            User::Named(_) | User::Local | User::Itself => PermittedLocks::ALL,
         })
     }
 
@@ -115,7 +116,7 @@ impl Node {
         let is_seen = |lock: &[u8]| sight.has(lock);
         let hidden = || {
             self.machine
-                .lock_besides(by.1, Found::Ticket(ticket), is_seen)
+                .lock_besides(by.1, LockOwnerRef::Ticket(ticket), is_seen)
         };
         !sight.has_all() && hidden().is_some()
     }

@@ -5,16 +5,16 @@
 
 use crate::base::ids::{Slot, SnapshotId, Tag};
 use crate::base::limits::BACKUPS_MAX;
-use crate::machine::Form;
+use crate::machine::StateScope;
 use crate::node::Node;
 use crate::node::output::{Failure, Reply};
 use alloc::vec::Vec;
 
 /// The requests that wait for a snapshot, each with the slot that the snapshot must reach.
 #[derive(Debug, Default)]
-pub(in crate::node) struct Backups(Vec<(Tag, Slot)>);
+pub(in crate::node) struct PendingBackups(Vec<(Tag, Slot)>);
 
-impl Backups {
+impl PendingBackups {
     /// Whether no request waits.
     pub(in crate::node) const fn is_empty(&self) -> bool {
         self.0.is_empty()
@@ -30,7 +30,7 @@ impl Node {
     /// Lets a request wait for the next snapshot. Returns false if [`Self::backup`] has its answer.
     pub(in crate::node) fn await_snapshot(&mut self, tag: Tag) -> bool {
         let waits = self.current_snapshot().is_none()
-            && self.machine.form() == Form::Full
+            && self.machine.form() == StateScope::Full
             && self.backups.0.len() < BACKUPS_MAX;
         if waits {
             self.backups.0.push((tag, self.machine.applied()));

@@ -8,7 +8,7 @@ use crate::base::limits::{CATCHUP_BYTES_MAX, CATCHUP_BYTES_PER_SECOND, SNAPSHOT_
 use crate::base::time::HostTime;
 use crate::entry::Entry;
 use crate::node::Node;
-use crate::node::output::{Halt, Output};
+use crate::node::output::{HaltReason, Output};
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -16,7 +16,7 @@ use core::time::Duration;
 
 /// The server for which a part of the log is read.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-enum ReadFor {
+enum ReadRequester {
     /// This server itself, which applies its own log after a restart.
     Own,
     /// A follower that catches up.
@@ -25,7 +25,7 @@ enum ReadFor {
 
 /// A request of a peer that catches up.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-enum PeerRequest {
+enum CatchUpRequest {
     /// Decided entries from this slot on.
     Entries(Slot),
     /// One chunk of a snapshot.
@@ -34,14 +34,14 @@ enum PeerRequest {
 
 /// How fast peers that catch up are served, as a token bucket of bytes.
 #[derive(Clone, Copy, Debug)]
-pub struct Budget {
+pub struct CatchUpBudget {
     /// How many bytes the bucket gains per second.
     pub bytes_per_second: u64,
     /// The size of the bucket.
     pub bytes_max: u64,
 }
 
-impl Default for Budget {
+impl Default for CatchUpBudget {
     fn default() -> Self {
         Self {
             bytes_per_second: CATCHUP_BYTES_PER_SECOND,
@@ -54,14 +54,14 @@ impl Default for Budget {
 /// knows to be decided may still be on its way to the disk. Until then the log may hold another
 /// value for the slot, which was never chosen.
 #[derive(Debug, Default)]
-struct Settled {
+struct ChosenPrefix {
     /// Every slot up to here is decided, and the log holds the decided value.
     upto: Slot,
     /// Once this record is durable, `upto` advances to this slot.
     next: Option<(RecordNo, Slot)>,
 }
 
-impl Settled {
+impl ChosenPrefix {
     fn advance(&mut self, decided: Slot, (last, durable): (RecordNo, RecordNo)) {
         if let Some((record, slot)) = self.next
             && record <= durable
@@ -81,27 +81,27 @@ impl Settled {
 
 #[derive(Debug, Default)]
 pub(in crate::node) struct DiskReads {
-    budget: Budget,
+    budget: CatchUpBudget,
     /// Bytes that were sent and that the bucket has not regained yet.
     spent: u64,
     spent_at: HostTime,
     /// The read of the log that is in progress, and the first slot it reads.
-    reading: Option<(ReadFor, Slot)>,
+    reading: Option<(ReadRequester, Slot)>,
     /// The chunk that is being read, and the peer that asked for it.
     chunk: Option<(NodeId, SnapshotId, u32)>,
     own: Option<Slot>,
-    settled: Settled,
+    settled: ChosenPrefix,
     /// Requests of peers in the order of their arrival. Each peer has at most one for entries, and
     /// a window of chunks.
-    requests: VecDeque<(NodeId, PeerRequest)>,
+    requests: VecDeque<(NodeId, CatchUpRequest)>,
 }
 
 impl DiskReads {
-    pub(in crate::node) fn new(budget: Budget, decided: Slot, now: HostTime) -> Self {
+    pub(in crate::node) fn new(budget: CatchUpBudget, decided: Slot, now: HostTime) -> Self {
         Self {
             budget,
             spent_at: now,
-            settled: Settled {
+            settled: ChosenPrefix {
                 upto: decided,
                 next: None,
             },
@@ -115,16 +115,17 @@ impl DiskReads {
 
     /// Queues a request for entries. It replaces an earlier one of the same peer.
     pub(in crate::node) fn want_entries(&mut self, peer: NodeId, from: Slot) {
-        let is_older = |request: &(NodeId, PeerRequest)| {
-            request.0 == peer && matches!(request.1, PeerRequest::Entries(_))
+        let is_older = |request: &(NodeId, CatchUpRequest)| {
+            request.0 == peer && matches!(request.1, CatchUpRequest::Entries(_))
         };
         self.requests.retain(|request| !is_older(request));
-        self.requests.push_back((peer, PeerRequest::Entries(from)));
+        self.requests
+            .push_back((peer, CatchUpRequest::Entries(from)));
     }
 
     /// Queues a request for a chunk. A peer that exceeds its window gets no answer, and asks again.
     pub(in crate::node) fn want_chunk(&mut self, peer: NodeId, id: SnapshotId, index: u32) {
-        let request = (peer, PeerRequest::Chunk(id, index));
+        let request = (peer, CatchUpRequest::Chunk(id, index));
         let chunks = self.requests.iter().filter(|known| known.0 == peer).count();
         let window = usize::try_from(SNAPSHOT_WINDOW).unwrap_or(usize::MAX);
         if chunks <= window && !self.requests.contains(&request) {
@@ -155,16 +156,16 @@ impl DiskReads {
     }
 
     /// The next request that can start now, because no read of the same kind is in progress.
-    fn next_request(&mut self) -> Option<(NodeId, PeerRequest)> {
+    fn next_request(&mut self) -> Option<(NodeId, CatchUpRequest)> {
         let mut requests = self.requests.iter();
         let at = requests.position(|(_, request)| self.is_free(request))?;
         self.requests.remove(at)
     }
 
-    const fn is_free(&self, request: &PeerRequest) -> bool {
+    const fn is_free(&self, request: &CatchUpRequest) -> bool {
         match request {
-            PeerRequest::Entries(_) => self.reading.is_none(),
-            PeerRequest::Chunk(..) => self.chunk.is_none(),
+            CatchUpRequest::Entries(_) => self.reading.is_none(),
+            CatchUpRequest::Chunk(..) => self.chunk.is_none(),
         }
     }
 
@@ -189,7 +190,7 @@ const NANOS: u128 = 1_000_000_000;
 impl Node {
     /// Reads this server's own log from `from` on, before all requests of peers.
     pub(in crate::node) fn load_own(&mut self, from: Slot) {
-        if !matches!(self.disk_reads.reading, Some((ReadFor::Own, _))) {
+        if !matches!(self.disk_reads.reading, Some((ReadRequester::Own, _))) {
             self.disk_reads.own = Some(from);
         }
     }
@@ -202,15 +203,15 @@ impl Node {
         if self.disk_reads.reading.is_none()
             && let Some(from) = self.disk_reads.own.take_if(|from| *from <= settled)
         {
-            self.read_log(ReadFor::Own, from);
+            self.read_log(ReadRequester::Own, from);
         }
         while !self.disk_reads.requests.is_empty()
             && self.disk_reads.may_give(self.now)
             && let Some((peer, request)) = self.disk_reads.next_request()
         {
             match request {
-                PeerRequest::Entries(from) => self.give_entries(peer, from),
-                PeerRequest::Chunk(id, index) => {
+                CatchUpRequest::Entries(from) => self.give_entries(peer, from),
+                CatchUpRequest::Chunk(id, index) => {
                     self.disk_reads.chunk = Some((peer, id, index));
                     self.out.push(Output::LoadChunk { id, index });
                 }
@@ -218,7 +219,7 @@ impl Node {
         }
     }
 
-    fn read_log(&mut self, reader: ReadFor, from: Slot) {
+    fn read_log(&mut self, reader: ReadRequester, from: Slot) {
         self.disk_reads.reading = Some((reader, from));
         self.replica.on_read_begun(self.now);
         let upto = self.disk_reads.settled.upto;
@@ -234,7 +235,7 @@ impl Node {
         } else if from <= self.snapshots.floor() {
             self.replica.offer_snapshot(peer, from, &mut self.effects);
         } else if from <= self.disk_reads.settled.upto {
-            self.read_log(ReadFor::Peer(peer), from);
+            self.read_log(ReadRequester::Peer(peer), from);
         }
     }
 
@@ -252,7 +253,7 @@ impl Node {
         assert!(first == from, "the log answers what it was asked");
         self.replica.on_read_ended();
         match reader {
-            ReadFor::Peer(peer) => {
+            ReadRequester::Peer(peer) => {
                 // A snapshot may have been installed meanwhile. The log below it is not reliable
                 // any more.
                 if entries.is_empty() || first <= self.snapshots.floor() {
@@ -261,7 +262,7 @@ impl Node {
                     self.give(peer, first, entries);
                 }
             }
-            ReadFor::Own => self.keep_loaded(first, entries),
+            ReadRequester::Own => self.keep_loaded(first, entries),
         }
     }
 
@@ -270,7 +271,7 @@ impl Node {
             return; // a snapshot was installed meanwhile
         }
         if entries.is_empty() {
-            return self.halt(Halt::Unreadable { slot: first });
+            return self.halt(HaltReason::Unreadable { slot: first });
         }
         self.applying.on_loaded(first, entries);
     }

@@ -6,45 +6,45 @@
 
 use crate::base::ids::NodeId;
 use crate::node::Node;
-use crate::node::input::{Ask, Space};
+use crate::node::input::{ClientRequest, DiskSpace};
 use crate::protocol::log_codec;
-use crate::replica::message::{Proposal, Refused};
+use crate::replica::message::{Proposal, ProposalRefusal};
 use alloc::vec::Vec;
 use bytes::Bytes;
 
 impl Node {
     /// The host reported the free space on its disk.
-    pub(in crate::node) fn space(&mut self, space: Space) {
+    pub(in crate::node) fn space(&mut self, space: DiskSpace) {
         self.replica.on_space(space);
         match space {
-            Space::Enough => {
+            DiskSpace::Enough => {
                 self.snapshots.retry_now(self.now);
                 self.replica.retry_snapshot_request();
             }
-            Space::Low | Space::Full => self.truncate_to_newest(),
+            DiskSpace::Low | DiskSpace::Full => self.truncate_to_newest(),
         }
     }
 
     /// Whether this server's disk lacks the space for what `ask` leads to. With a full disk a
     /// server does not learn decided entries either, so its callers would wait in vain.
-    pub(in crate::node) fn has_no_room_for(&self, ask: &Ask) -> bool {
+    pub(in crate::node) fn has_no_room_for(&self, ask: &ClientRequest) -> bool {
         match self.replica.space() {
-            Space::Enough => false,
-            Space::Low => ask.is_new_work(),
-            Space::Full => !ask.is_answered_here(),
+            DiskSpace::Enough => false,
+            DiskSpace::Low => ask.is_new_work(),
+            DiskSpace::Full => !ask.is_answered_here(),
         }
     }
 
     /// A leader that is low on disk space refuses new work from any server, because it would be
     /// appended here first.
     pub(in crate::node) fn admit(&mut self, from: NodeId, proposals: &mut Vec<Proposal>) {
-        if self.replica.space() == Space::Enough || !self.replica.leads() {
+        if self.replica.space() == DiskSpace::Enough || !self.replica.leads() {
             return;
         }
         let refused = proposals.extract_if(.., |proposal| is_new_work(&proposal.command));
         let numbers: Vec<u64> = refused.map(|proposal| proposal.number).collect();
         if !numbers.is_empty() {
-            let reason = Refused::DiskFull;
+            let reason = ProposalRefusal::DiskFull;
             self.replica
                 .refuse(from, numbers, reason, &mut self.effects);
         }

@@ -3,7 +3,7 @@
 use crate::base::ids::{Ballot, RecordNo};
 use crate::base::limits::HELD_OUTPUTS_MAX;
 use crate::node::output::Output;
-use crate::replica::Until;
+use crate::replica::DurabilityBarrier;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 
@@ -36,7 +36,12 @@ impl Outbox {
     /// Releases `output` once the data on which it depends is durable, at once or later. An output
     /// that already waits is not added again, because peers of a server with a slow disk repeat
     /// their requests.
-    pub(in crate::node) fn until(&mut self, until: Until, output: Output, out: &mut Vec<Output>) {
+    pub(in crate::node) fn until(
+        &mut self,
+        until: DurabilityBarrier,
+        output: Output,
+        out: &mut Vec<Output>,
+    ) {
         if self.waits(until, &output) {
             return;
         }
@@ -47,33 +52,35 @@ impl Outbox {
             return;
         }
         match until {
-            Until::Record(record) if record > self.record => {
+            DurabilityBarrier::Record(record) if record > self.record => {
                 self.for_records.entry(record).or_default().push(output);
             }
-            Until::Promise(ballot) if ballot > self.promise => {
+            DurabilityBarrier::Promise(ballot) if ballot > self.promise => {
                 self.for_promises.push_back((ballot, output));
             }
-            Until::Now | Until::Record(_) | Until::Promise(_) => out.push(output),
+            DurabilityBarrier::Now
+            | DurabilityBarrier::Record(_)
+            | DurabilityBarrier::Promise(_) => out.push(output),
         }
     }
 
     /// Whether the data on which an output depends is durable.
-    fn is_durable(&self, until: Until) -> bool {
+    fn is_durable(&self, until: DurabilityBarrier) -> bool {
         match until {
-            Until::Now => true,
-            Until::Record(record) => record <= self.record,
-            Until::Promise(ballot) => ballot <= self.promise,
+            DurabilityBarrier::Now => true,
+            DurabilityBarrier::Record(record) => record <= self.record,
+            DurabilityBarrier::Promise(ballot) => ballot <= self.promise,
         }
     }
 
-    fn waits(&self, until: Until, output: &Output) -> bool {
+    fn waits(&self, until: DurabilityBarrier, output: &Output) -> bool {
         match until {
-            Until::Now => false,
-            Until::Record(record) => {
+            DurabilityBarrier::Now => false,
+            DurabilityBarrier::Record(record) => {
                 let waiting = self.for_records.get(&record);
                 waiting.is_some_and(|waiting| waiting.contains(output))
             }
-            Until::Promise(ballot) => {
+            DurabilityBarrier::Promise(ballot) => {
                 let is_same = |(of, held): &(Ballot, Output)| *of == ballot && held == output;
                 self.for_promises.iter().any(is_same)
             }

@@ -18,11 +18,11 @@
 use crate::base::ids::{NodeId, Slot, SnapshotId};
 use crate::base::limits::{SNAPSHOT_CHUNKS_OPEN, SNAPSHOT_SLICE_RECORDS};
 use crate::base::time::HostTime;
-use crate::machine::snapshot::Slice;
-use crate::machine::{Form, Machine};
+use crate::machine::snapshot::SnapshotSlice;
+use crate::machine::{Machine, StateScope};
 use crate::node::Node;
-use crate::node::input::Space;
-use crate::node::output::{Failure, OperatorEvent, Output, Received, Retired};
+use crate::node::input::DiskSpace;
+use crate::node::output::{Failure, OperatorEvent, Output, RetiredMachine, SnapshotRestorePlan};
 use crate::replica::FetchedChunk;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -30,7 +30,7 @@ use core::time::Duration;
 
 /// The newest complete snapshot on a disk, as `machine::snapshot::Restore` read it.
 #[derive(Debug)]
-pub struct Restored {
+pub struct RestoredSnapshot {
     /// The snapshot.
     pub id: SnapshotId,
     /// How many chunks it has.
@@ -44,20 +44,20 @@ pub struct Restored {
 
 /// The purpose of the file under construction.
 #[derive(Debug, Default)]
-enum Making {
+enum SnapshotActivity {
     #[default]
     Nothing,
     /// A sweep over this server's own machine writes it.
-    Own(Sweep),
+    Own(SweepProgress),
     /// A peer sends it.
     Received(SnapshotId),
     /// It is complete, and the disk makes it durable.
-    Storing(Storing),
+    Storing(StoringSnapshot),
 }
 
 /// The progress of a sweep: how many chunks it has produced, and how many of them are on the disk.
 #[derive(Clone, Copy, Debug)]
-struct Sweep {
+struct SweepProgress {
     slot: Slot,
     chunks: u32,
     stored: u32,
@@ -66,7 +66,7 @@ struct Sweep {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Storing {
+struct StoringSnapshot {
     id: SnapshotId,
     chunks: u32,
     /// The peer that sent the last chunk, if a peer sent the snapshot.
@@ -75,7 +75,7 @@ struct Storing {
 
 #[derive(Debug, Default)]
 pub(in crate::node) struct Snapshots {
-    making: Making,
+    making: SnapshotActivity,
     /// The newest durable snapshot.
     newest: Option<SnapshotId>,
     /// The log up to here is not reliable. An installed snapshot replaced it, and its values may
@@ -83,12 +83,12 @@ pub(in crate::node) struct Snapshots {
     /// this is the slot of the newest one.
     floor: Slot,
     /// Set if this server's last own snapshot was not stored.
-    missed: Option<Missed>,
+    missed: Option<SnapshotRetry>,
 }
 
 /// One of this server's own snapshots that the disk did not store.
 #[derive(Clone, Copy, Debug)]
-struct Missed {
+struct SnapshotRetry {
     /// When to try again.
     again_at: HostTime,
     /// How long to wait if the next attempt fails, too.
@@ -126,9 +126,9 @@ impl Snapshots {
     /// chunks.
     pub(in crate::node) fn wake_at(&self) -> Option<HostTime> {
         match &self.making {
-            Making::Own(sweep) => sweep.may_go_on().then_some(sweep.at),
-            Making::Nothing => self.missed.map(|missed| missed.again_at),
-            Making::Received(_) | Making::Storing(_) => None,
+            SnapshotActivity::Own(sweep) => sweep.may_go_on().then_some(sweep.at),
+            SnapshotActivity::Nothing => self.missed.map(|missed| missed.again_at),
+            SnapshotActivity::Received(_) | SnapshotActivity::Storing(_) => None,
         }
     }
 
@@ -141,7 +141,7 @@ impl Snapshots {
 
     fn miss(&mut self, now: HostTime) {
         let wait = self.missed.map_or(AGAIN_AFTER, |missed| missed.next_wait);
-        self.missed = Some(Missed {
+        self.missed = Some(SnapshotRetry {
             again_at: now.plus(wait),
             next_wait: (wait * 2).min(AGAIN_AFTER_MAX),
         });
@@ -152,18 +152,18 @@ impl Snapshots {
     }
 
     /// Asks the disk to make a complete snapshot durable, and to `keep` those that peers fetch.
-    fn store(&mut self, storing: Storing, keep: Vec<SnapshotId>, out: &mut Vec<Output>) {
-        let Storing { id, chunks, .. } = storing;
+    fn store(&mut self, storing: StoringSnapshot, keep: Vec<SnapshotId>, out: &mut Vec<Output>) {
+        let StoringSnapshot { id, chunks, .. } = storing;
         out.push(Output::SnapshotDone { id, chunks, keep });
-        self.making = Making::Storing(storing);
+        self.making = SnapshotActivity::Storing(storing);
     }
 
     const fn is_idle(&self) -> bool {
-        matches!(self.making, Making::Nothing)
+        matches!(self.making, SnapshotActivity::Nothing)
     }
 }
 
-impl Sweep {
+impl SweepProgress {
     fn may_go_on(&self) -> bool {
         let open = usize::try_from(self.chunks.saturating_sub(self.stored));
         open.is_ok_and(|open| open < SNAPSHOT_CHUNKS_OPEN)
@@ -178,16 +178,16 @@ impl Node {
             return;
         };
         match self.machine.form() {
-            Form::Full if self.snapshots.is_idle() => self.open_snapshot(),
-            Form::Full => {}
-            Form::Witness => self.replica.want_snapshot(due),
+            StateScope::Full if self.snapshots.is_idle() => self.open_snapshot(),
+            StateScope::Full => {}
+            StateScope::Witness => self.replica.want_snapshot(due),
         }
     }
 
     fn open_snapshot(&mut self) {
         self.machine.open_snapshot();
         self.levels.of_snapshot = self.machine.level();
-        self.snapshots.making = Making::Own(Sweep {
+        self.snapshots.making = SnapshotActivity::Own(SweepProgress {
             slot: self.machine.applied(),
             chunks: 0,
             stored: 0,
@@ -201,7 +201,7 @@ impl Node {
         if self.snapshots.is_idle() && (is_wanted || self.needs_snapshot_of_level()) {
             self.open_snapshot();
         }
-        let Making::Own(sweep) = &mut self.snapshots.making else {
+        let SnapshotActivity::Own(sweep) = &mut self.snapshots.making else {
             return;
         };
         if self.now < sweep.at || !sweep.may_go_on() {
@@ -209,8 +209,8 @@ impl Node {
         }
         sweep.at = self.now.plus(SWEEP_PAUSE);
         match self.machine.snapshot_slice(SNAPSHOT_SLICE_RECORDS) {
-            None | Some(Slice::More) => {}
-            Some(Slice::Chunk { slot, index, bytes }) => {
+            None | Some(SnapshotSlice::More) => {}
+            Some(SnapshotSlice::Chunk { slot, index, bytes }) => {
                 assert!(slot == sweep.slot, "the snapshot that was opened is swept");
                 sweep.chunks = index.saturating_add(1);
                 self.out.push(Output::SnapshotChunk {
@@ -220,10 +220,10 @@ impl Node {
                     received: None,
                 });
             }
-            Some(Slice::Done { id, chunks }) => {
+            Some(SnapshotSlice::Done { id, chunks }) => {
                 let (from, keep) = (None, self.replica.pin_snapshots());
                 self.snapshots
-                    .store(Storing { id, chunks, from }, keep, &mut self.out);
+                    .store(StoringSnapshot { id, chunks, from }, keep, &mut self.out);
             }
         }
     }
@@ -232,11 +232,16 @@ impl Node {
     pub(in crate::node) fn chunk_stored(&mut self, slot: Slot, index: u32) {
         let stored = index.saturating_add(1);
         match &mut self.snapshots.making {
-            Making::Own(sweep) if sweep.slot == slot => sweep.stored = sweep.stored.max(stored),
-            Making::Received(id) if id.slot == slot => {
+            SnapshotActivity::Own(sweep) if sweep.slot == slot => {
+                sweep.stored = sweep.stored.max(stored)
+            }
+            SnapshotActivity::Received(id) if id.slot == slot => {
                 self.replica.on_chunk_stored(*id, stored, &mut self.effects);
             }
-            Making::Own(_) | Making::Received(_) | Making::Nothing | Making::Storing(_) => {}
+            SnapshotActivity::Own(_)
+            | SnapshotActivity::Received(_)
+            | SnapshotActivity::Nothing
+            | SnapshotActivity::Storing(_) => {}
         }
     }
 
@@ -246,10 +251,11 @@ impl Node {
         if index == 0 && !self.begin_to_receive(id, from) {
             return;
         }
-        if !matches!(self.snapshots.making, Making::Received(receiving) if receiving == id) {
+        if !matches!(self.snapshots.making, SnapshotActivity::Received(receiving) if receiving == id)
+        {
             return;
         }
-        let received = Received {
+        let received = SnapshotRestorePlan {
             id,
             limits: self.limits.machine,
             seed: self.seed,
@@ -265,17 +271,20 @@ impl Node {
         if index + 1 == chunks {
             let (from, keep) = (Some(from), self.replica.pin_snapshots());
             self.snapshots
-                .store(Storing { id, chunks, from }, keep, out);
+                .store(StoringSnapshot { id, chunks, from }, keep, out);
         }
     }
 
     fn begin_to_receive(&mut self, id: SnapshotId, from: NodeId) -> bool {
-        if matches!(self.snapshots.making, Making::Own(_) | Making::Storing(_)) {
+        if matches!(
+            self.snapshots.making,
+            SnapshotActivity::Own(_) | SnapshotActivity::Storing(_)
+        ) {
             self.replica.postpone_snapshot(id); // one snapshot at a time
             return false;
         }
         self.report(OperatorEvent::Fetching { id, from });
-        self.snapshots.making = Making::Received(id);
+        self.snapshots.making = SnapshotActivity::Received(id);
         true
     }
 
@@ -289,8 +298,9 @@ impl Node {
 
     /// Abandons a peer's snapshot, because the log arrived first, or because no peer has the rest.
     pub(in crate::node) fn abandon(&mut self, id: SnapshotId) {
-        if matches!(self.snapshots.making, Making::Received(receiving) if receiving == id) {
-            self.snapshots.making = Making::Nothing;
+        if matches!(self.snapshots.making, SnapshotActivity::Received(receiving) if receiving == id)
+        {
+            self.snapshots.making = SnapshotActivity::Nothing;
             self.out.push(Output::SnapshotAbandoned);
         }
     }
@@ -316,9 +326,9 @@ impl Node {
             if self.replica.install(id, membership, &mut self.effects) {
                 return self.install(id, *machine);
             }
-            self.out.push(Output::Retire(Retired::new(*machine)));
+            self.out.push(Output::Retire(RetiredMachine::new(*machine)));
         }
-        if self.replica.space() != Space::Enough {
+        if self.replica.space() != DiskSpace::Enough {
             return self.truncate_to_newest();
         }
         // Keeps between one and two snapshot intervals of log. Followers that lag a little read it,
@@ -348,11 +358,11 @@ impl Node {
         if self.snapshots.newest == Some(id) {
             self.snapshots.newest = None;
             match self.machine.form() {
-                Form::Full => {
+                StateScope::Full => {
                     self.snapshots.miss(self.now);
                     self.snapshots.retry_now(self.now);
                 }
-                Form::Witness => self.replica.want_snapshot(id.slot),
+                StateScope::Witness => self.replica.want_snapshot(id.slot),
             }
         }
     }
@@ -369,12 +379,12 @@ impl Node {
         }
     }
 
-    fn stored(&mut self, id: SnapshotId) -> Option<Storing> {
-        let Making::Storing(storing) = self.snapshots.making else {
+    fn stored(&mut self, id: SnapshotId) -> Option<StoringSnapshot> {
+        let SnapshotActivity::Storing(storing) = self.snapshots.making else {
             return None;
         };
         assert!(storing.id == id, "the disk keeps what it was given");
-        self.snapshots.making = Making::Nothing;
+        self.snapshots.making = SnapshotActivity::Nothing;
         Some(storing)
     }
 
@@ -391,7 +401,7 @@ impl Node {
             .on_machine_replaced(before.visits(), self.machine.visits());
         self.checked_sessions = crate::node::CheckedSessions::default();
         self.begin_digests();
-        self.out.push(Output::Retire(Retired::new(before)));
+        self.out.push(Output::Retire(RetiredMachine::new(before)));
         self.hear_applied();
         let (upto, snapshot) = (id.slot, id);
         self.out.push(Output::Truncate { upto, snapshot });

@@ -12,7 +12,11 @@ fn world() -> World {
 }
 
 fn ask(world: &mut World, node: u64) -> Tag {
-    world.ask(node, Client::None, Ask::Read(Query::Snapshot))
+    world.ask(
+        node,
+        RetryIdentity::None,
+        ClientRequest::Read(Query::Snapshot),
+    )
 }
 
 fn saved(world: &World, tag: Tag) -> SnapshotId {

@@ -2,7 +2,7 @@
 //! (rules 53 and 54).
 
 use super::*;
-use crate::node::input::Space;
+use crate::node::input::DiskSpace;
 use alloc::format;
 
 const SYNC: Duration = Duration::from_micros(200);
@@ -23,7 +23,10 @@ fn cluster(one_way: Duration) -> World {
 fn ask(world: &mut World, count: usize) -> Tag {
     let mut last = None;
     for _ in 0..count {
-        let (tag, input) = world.request(Client::None, acquire(&format!("{}", world.tags % 4), 0));
+        let (tag, input) = world.request(
+            RetryIdentity::None,
+            acquire(&format!("{}", world.tags % 4), 0),
+        );
         world.gathered.push_back(input);
         last = Some(tag);
     }
@@ -92,7 +95,12 @@ fn deferred_records_go_to_the_disk_in_the_round_in_which_it_is_reported_full() {
     let is_deferring = (0..10).any(|_| cycles(&mut world, 1, 3).1 == 1);
     assert!(is_deferring);
     let before = world.disks[&3].records.len();
-    world.step(3, Input::Space { space: Space::Full });
+    world.step(
+        3,
+        Input::Space {
+            space: DiskSpace::Full,
+        },
+    );
     assert!(world.disks[&3].records.len() > before);
 }
 

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::base::ids::{Fence, SessionId, TicketId};
-use crate::base::token::{Act, PrivateKey};
+use crate::base::token::{PrivateKey, SignedAction};
 use crate::node::input::{Convert, Proof, Token, Verify, said};
 use crate::node::output::Failure;
 use crate::protocol::command::Write;
@@ -10,17 +10,17 @@ use crate::protocol::lock_set::Part;
 use crate::protocol::tags::Tags;
 use std::boxed::Box;
 
-fn is_bad(world: &mut World, ask: Ask) -> bool {
-    let tag = world.ask(1, Client::None, ask);
+fn is_bad(world: &mut World, ask: ClientRequest) -> bool {
+    let tag = world.ask(1, RetryIdentity::None, ask);
     world.run(MS * 100);
     matches!(world.reply(tag), Some(Reply::Failed(Failure::BadProof)))
 }
 
 /// A client that has seen a signature can repeat the same request, and no other one.
 fn signs_what_is_asked(world: &mut World, bound: &Proof, key: &PrivateKey) {
-    let sent = |ttl_ms| Ask::Renew {
+    let sent = |ttl_ms| ClientRequest::Renew {
         proof: bound
-            .signed(key, Act::Renew(Some(9_000)))
+            .signed(key, SignedAction::Renew(Some(9_000)))
             .expect("it is not signed yet"),
         ttl_ms,
     };
@@ -29,9 +29,9 @@ fn signs_what_is_asked(world: &mut World, bound: &Proof, key: &PrivateKey) {
     }
     assert!(!is_bad(world, sent(Some(9_000))));
     let ticket = TicketId::new;
-    let hands_on = |to| Ask::Transfer {
+    let hands_on = |to| ClientRequest::Transfer {
         proof: bound
-            .signed(key, Act::Transfer(ticket(1)))
+            .signed(key, SignedAction::Transfer(ticket(1)))
             .expect("it is not signed yet"),
         to: ticket(to),
     };
@@ -46,7 +46,7 @@ fn signs_what_is_asked(world: &mut World, bound: &Proof, key: &PrivateKey) {
 fn a_bound_token_needs_a_signature_for_what_is_done() {
     let mut world = World::new(1);
     world.run(MS * 100);
-    let tag = world.ask(1, Client::None, acquire("a", 0));
+    let tag = world.ask(1, RetryIdentity::None, acquire("a", 0));
     world.run(MS * 100);
     let Some(Reply::Decided {
         answer: Answer::Granted(grant),
@@ -66,41 +66,53 @@ fn a_bound_token_needs_a_signature_for_what_is_done() {
     };
     let bound = proof(token.bound_to(&key.public()));
     let release = |proof: &Proof, by: &PrivateKey, act| {
-        Ask::release(proof.signed(by, act).expect("it is not signed yet"))
+        ClientRequest::release(proof.signed(by, act).expect("it is not signed yet"))
     };
-    assert!(is_bad(&mut world, Ask::release(bound.clone())));
-    assert!(is_bad(&mut world, release(&bound, &key, Act::Renew(None))));
+    assert!(is_bad(&mut world, ClientRequest::release(bound.clone())));
     assert!(is_bad(
         &mut world,
-        release(&bound, &other, Act::Release { all: false })
+        release(&bound, &key, SignedAction::Renew(None))
+    ));
+    assert!(is_bad(
+        &mut world,
+        release(&bound, &other, SignedAction::Release { all: false })
     ));
     let mut of_other_grant = bound.clone();
     of_other_grant.fence = Fence::new(grant.fence.get() + 1);
     assert!(is_bad(
         &mut world,
-        release(&of_other_grant, &key, Act::Release { all: false })
+        release(&of_other_grant, &key, SignedAction::Release { all: false })
     ));
 
     // A third party learns whether the token is bound to that key.
     let mut verify = Verify::from(bound.clone());
-    assert!(is_bad(&mut world, Ask::Read(Query::Verify(verify.clone()))));
+    assert!(is_bad(
+        &mut world,
+        ClientRequest::Read(Query::Verify(verify.clone()))
+    ));
     verify.bound = Some(other.public());
-    assert!(is_bad(&mut world, Ask::Read(Query::Verify(verify.clone()))));
+    assert!(is_bad(
+        &mut world,
+        ClientRequest::Read(Query::Verify(verify.clone()))
+    ));
     verify.bound = Some(key.public());
-    assert!(!is_bad(&mut world, Ask::Read(Query::Verify(verify))));
+    assert!(!is_bad(
+        &mut world,
+        ClientRequest::Read(Query::Verify(verify))
+    ));
 
     signs_what_is_asked(&mut world, &bound, &key);
 
     let tag = world.ask(
         1,
-        Client::None,
-        release(&bound, &key, Act::Release { all: false }),
+        RetryIdentity::None,
+        release(&bound, &key, SignedAction::Release { all: false }),
     );
     world.run(MS * 100);
     let released = world.answer(tag);
     assert!(matches!(released, Answer::Released { already: false, .. }));
     // A client that signs all its requests also signs for a token that is not bound.
-    let plain = release(&proof(token), &key, Act::Release { all: false });
+    let plain = release(&proof(token), &key, SignedAction::Release { all: false });
     assert!(!is_bad(&mut world, plain));
 }
 
@@ -109,7 +121,7 @@ fn a_bound_token_needs_a_signature_for_what_is_done() {
 fn wrong_proofs_are_reported_to_the_operator() {
     let mut world = World::new(1);
     world.run(MS * 100);
-    let tag = world.ask(1, Client::None, acquire("a", 0));
+    let tag = world.ask(1, RetryIdentity::None, acquire("a", 0));
     world.run(MS * 100);
     let Answer::Granted(grant) = world.answer(tag).clone() else {
         panic!("it is free");
@@ -117,15 +129,15 @@ fn wrong_proofs_are_reported_to_the_operator() {
     let proof = Proof::of(&grant, Token([1; 32]));
     let query = || Query::Verify(proof.clone().into());
     let guesses = [
-        Ask::release(proof.clone()),
-        Ask::Read(query()),
-        Ask::Stale(query()),
-        Ask::Resume {
+        ClientRequest::release(proof.clone()),
+        ClientRequest::Read(query()),
+        ClientRequest::Stale(query()),
+        ClientRequest::Resume {
             session: SessionId::new(7),
             secret: proof.token,
         },
-        Ask::Explain {
-            ask: Box::new(Ask::release(proof.clone())),
+        ClientRequest::Explain {
+            ask: Box::new(ClientRequest::release(proof.clone())),
             is_stale: false,
         },
     ];
@@ -133,7 +145,7 @@ fn wrong_proofs_are_reported_to_the_operator() {
         assert!(is_bad(&mut world, guess));
     }
     world.run(MS * 600);
-    assert!(is_bad(&mut world, Ask::release(proof)));
+    assert!(is_bad(&mut world, ClientRequest::release(proof)));
     let told = world.notes.iter().filter_map(|(_, note)| match note {
         OperatorEvent::WrongProof { times, .. } => Some(*times),
         _ => None,
@@ -152,7 +164,7 @@ fn every_field_of_a_write_and_a_conversion_is_signed() {
         mode,
     });
     let convert = Convert {
-        parts: Parts::new(parts.into()).unwrap(),
+        parts: LockSet::new(parts.into()).unwrap(),
         fence: Fence::new(7),
         session: None,
         token: Token([1; 32]),

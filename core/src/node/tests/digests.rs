@@ -16,7 +16,7 @@ fn one_is_odd() -> (World, u64) {
 /// The servers that stopped because their state differs.
 fn odd_ones(world: &World) -> Vec<u64> {
     let mut halts = world.halts.iter();
-    assert!(halts.all(|(_, halt)| matches!(halt, Halt::StateDiverged { .. })));
+    assert!(halts.all(|(_, halt)| matches!(halt, HaltReason::StateDiverged { .. })));
     world.halts.iter().map(|(node, _)| *node).collect()
 }
 

@@ -2,19 +2,19 @@
 
 use super::snapshots::{applied, follower, forgetful, release_of, work};
 use super::*;
-use crate::node::input::Space;
+use crate::node::input::DiskSpace;
 
 const FULL: Reply = Reply::Failed(Failure::DiskFull);
 
 impl World {
-    fn space(&mut self, node: u64, space: Space) {
+    fn space(&mut self, node: u64, space: DiskSpace) {
         self.step(node, Input::Space { space });
     }
 
     /// The disk of the node is full. Records from now on wait for space.
     fn fill(&mut self, node: u64) {
         self.hung = Some(node);
-        self.space(node, Space::Full);
+        self.space(node, DiskSpace::Full);
     }
 
     /// Records that waited for space are durable now.
@@ -22,7 +22,7 @@ impl World {
         self.hung = None;
         let through = self.nodes[&node].replica.records().0;
         self.step(node, Input::Durable { through });
-        self.space(node, Space::Enough);
+        self.space(node, DiskSpace::Enough);
     }
 
     fn records(&self, node: u64) -> usize {
@@ -44,36 +44,36 @@ fn a_low_leader_refuses_what_is_new_and_does_what_was_begun() {
     let mut world = World::new(3);
     world.run(MS * 500);
     let (leader, other) = (world.leader(), follower(&world));
-    let held = world.ask(other, Client::None, acquire("held", 0));
+    let held = world.ask(other, RetryIdentity::None, acquire("held", 0));
     world.run(MS * 20);
-    world.space(leader, Space::Low);
+    world.space(leader, DiskSpace::Low);
     let (before, release) = (world.records(leader), release_of(&world, held));
-    let asked = world.ask(other, Client::None, acquire("new", 0));
+    let asked = world.ask(other, RetryIdentity::None, acquire("new", 0));
     assert_eq!(world.reply(asked), Some(&FULL), "forwarded, and refused");
-    let asked = world.ask(leader, Client::None, acquire("new", 0));
+    let asked = world.ask(leader, RetryIdentity::None, acquire("new", 0));
     assert_eq!(world.reply(asked), Some(&FULL));
     assert_eq!(world.records(leader), before, "before it was appended");
-    let asked = world.ask(other, Client::None, release);
+    let asked = world.ask(other, RetryIdentity::None, release);
     world.run(MS * 20);
     assert!(matches!(world.answer(asked), Answer::Released { .. }));
     // Another server that has space soon leads.
     world.run(MS * 600);
     assert_ne!(world.leader(), leader);
-    let asked = world.ask(other, Client::None, acquire("new", 0));
+    let asked = world.ask(other, RetryIdentity::None, acquire("new", 0));
     world.run(MS * 20);
     assert!(matches!(world.answer(asked), Answer::Granted(_)));
 }
 
 #[test]
 fn a_full_follower_accepts_nothing_and_catches_up_once_there_is_room() {
-    let mut world = forgetful(Budget::default());
+    let mut world = forgetful(CatchUpBudget::default());
     let (leader, full) = (world.leader(), follower(&world));
     world.fill(full);
     let before = world.records(full);
     work(&mut world, leader, 0, 60);
     assert_eq!(world.leader(), leader, "the others are a quorum");
     assert_eq!(world.records(full), before, "it asked for no room");
-    let asked = world.ask(full, Client::None, acquire("at the full one", 0));
+    let asked = world.ask(full, RetryIdentity::None, acquire("at the full one", 0));
     assert_eq!(world.reply(asked), Some(&FULL));
     world.run(MS * 3000);
     assert_eq!(world.records(full), before);
@@ -84,7 +84,7 @@ fn a_full_follower_accepts_nothing_and_catches_up_once_there_is_room() {
     // The vote of the server counts again.
     let third = 6 - leader - full;
     world.isolate(third);
-    let asked = world.ask(full, Client::None, acquire("later", 0));
+    let asked = world.ask(full, RetryIdentity::None, acquire("later", 0));
     world.run(MS * 20);
     assert!(matches!(world.answer(asked), Answer::Granted(_)));
 }
@@ -111,20 +111,20 @@ fn a_full_cluster_refuses_everything_and_goes_on_when_there_is_room() {
     let mut world = World::new(1);
     world.run(MS * 50);
     world.fill(1);
-    let asked = world.ask(1, Client::None, acquire("a", 0));
+    let asked = world.ask(1, RetryIdentity::None, acquire("a", 0));
     assert_eq!(world.reply(asked), Some(&FULL));
     world.run(MS * 5000);
     assert_eq!((world.halts.len(), world.reply(asked)), (0, Some(&FULL)));
     world.make_room(1);
     world.run(MS * 50);
-    let asked = world.ask(1, Client::None, acquire("a", 0));
+    let asked = world.ask(1, RetryIdentity::None, acquire("a", 0));
     world.run(MS * 50);
     assert!(matches!(world.answer(asked), Answer::Granted(_)));
 }
 
 #[test]
 fn a_snapshot_that_was_given_up_is_tried_again() {
-    let mut world = forgetful(Budget::default());
+    let mut world = forgetful(CatchUpBudget::default());
     let leader = world.leader();
     world.disks.get_mut(&leader).unwrap().has_no_room = true;
     work(&mut world, leader, 0, 30);
@@ -137,7 +137,7 @@ fn a_snapshot_that_was_given_up_is_tried_again() {
     assert!((4..=8).contains(&tries), "in a minute: {tries}");
 
     world.disks.get_mut(&leader).unwrap().has_no_room = false;
-    world.space(leader, Space::Enough);
+    world.space(leader, DiskSpace::Enough);
     world.run(MS * 50);
     let newest = world.disks[&leader].snapshots.last_key_value().unwrap().0;
     assert_eq!(
@@ -152,12 +152,12 @@ fn a_snapshot_that_was_given_up_is_tried_again() {
 
 #[test]
 fn a_low_server_truncates_to_its_newest_snapshot() {
-    let mut world = forgetful(Budget::default());
+    let mut world = forgetful(CatchUpBudget::default());
     let (leader, low) = (world.leader(), follower(&world));
     work(&mut world, leader, 0, 60);
     let newest = |world: &World| world.disks[&low].snapshots.last_key_value().unwrap().0.slot;
     assert!(world.oldest(low) < newest(&world), "laggards find some log");
-    world.space(low, Space::Low);
+    world.space(low, DiskSpace::Low);
     assert_eq!(world.oldest(low), newest(&world).next());
     let before = newest(&world);
     let mut from = 100;

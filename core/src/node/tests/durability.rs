@@ -294,7 +294,7 @@ fn two_values_for_one_ballot_stop_the_server() {
     let mut world = promised();
     hear(&mut world, 2, accept(1, 1, alloc::vec![entry("a")], 0));
     let out = hear(&mut world, 2, accept(1, 1, alloc::vec![entry("b")], 0));
-    let halted = |output: &Output| matches!(output, Output::Halt { reason: Halt::TwoValues { slot, .. } } if slot.get() == 1);
+    let halted = |output: &Output| matches!(output, Output::Halt { reason: HaltReason::TwoValues { slot, .. } } if slot.get() == 1);
     assert!(out.iter().any(halted));
     assert_eq!(world.nodes[&1].wake_at(), None, "it does nothing more");
 }
@@ -357,10 +357,10 @@ fn an_idle_cluster_writes_almost_nothing() {
     assert_eq!(decided(&world), before, "nothing is pending");
     // While a deadline is pending, one entry in ten seconds carries a timestamp (rule 19).
     let mut ask = acquire("a", 0);
-    if let Ask::Acquire(acquire) = &mut ask {
-        acquire.life = Life::Lease { ttl_ms: 3_600_000 };
+    if let ClientRequest::Acquire(acquire) = &mut ask {
+        acquire.life = Lifetime::Lease { ttl_ms: 3_600_000 };
     }
-    world.ask(1, Client::None, ask);
+    world.ask(1, RetryIdentity::None, ask);
     world.run(MS * 1000);
     let before = decided(&world);
     world.run(MS * 60_000);

@@ -112,7 +112,7 @@ fn a_restart_under_the_same_leader_is_no_loss() {
     world.isolate(third);
     let before = world.nodes[&leader].view().decided;
     world.run(Duration::from_secs(2));
-    let tag = world.ask(leader, Client::None, acquire("a", 0));
+    let tag = world.ask(leader, RetryIdentity::None, acquire("a", 0));
     world.run(Duration::from_secs(1));
     assert!(world.nodes[&leader].view().decided > before, "{tag:?}");
 }
@@ -122,7 +122,7 @@ fn a_leader_whose_disk_hangs_hands_over() {
     let mut world = World::new(3);
     world.run(MS * 500);
     world.hung = Some(1);
-    let tag = world.ask(2, Client::None, acquire("a", 0));
+    let tag = world.ask(2, RetryIdentity::None, acquire("a", 0));
     world.run(MS * 100);
     assert!(
         matches!(world.answer(tag), Answer::Granted(_)),
@@ -130,7 +130,7 @@ fn a_leader_whose_disk_hangs_hands_over() {
     );
     world.run(MS * 3000);
     assert_ne!(world.leader(), 1);
-    let tag = world.ask(2, Client::None, acquire("b", 0));
+    let tag = world.ask(2, RetryIdentity::None, acquire("b", 0));
     world.run(MS * 100);
     assert!(matches!(world.answer(tag), Answer::Granted(_)));
 }
@@ -141,7 +141,7 @@ fn a_server_that_lags_far_behind_gets_no_pre_vote() {
     let mut world = World::new(3);
     world.run(MS * 500);
     for number in 0..=limits::OPEN_SLOTS_MAX {
-        world.ask(1, Client::None, acquire("a", 0));
+        world.ask(1, RetryIdentity::None, acquire("a", 0));
         if number % 100 == 0 {
             world.run(MS);
         }
@@ -185,7 +185,7 @@ fn a_leader_whose_accepts_vanish_leaves_it_to_others() {
         Message::PreVote { .. } => from != 1,
         _ => false,
     };
-    let tag = world.ask(1, Client::None, acquire("a", 0));
+    let tag = world.ask(1, RetryIdentity::None, acquire("a", 0));
     world.run(MS * 2600);
     assert_eq!(world.nodes[&1].view().role, "follower");
     world.is_lost = |from, message| from == 1 && matches!(message, Message::Accept { .. });
@@ -261,12 +261,12 @@ fn a_voter_that_promised_in_vain_and_hears_the_leader_from_others_only() {
 }
 
 /// Servers, with the time that a sync of each disk takes, and the time that a message takes, in ms.
-struct Slow {
+struct SlowCluster {
     syncs: &'static [u32],
     one_way: u32,
 }
 
-impl Slow {
+impl SlowCluster {
     const fn new(syncs: &'static [u32], one_way: u32) -> Self {
         Self { syncs, one_way }
     }
@@ -317,16 +317,16 @@ fn reigns_in(world: &mut World, time: Duration) -> usize {
 #[test]
 fn slow_disks_elect_a_leader_after_the_death_of_one() {
     let cases = [
-        (Slow::new(&[0, 0, 75], 0), 1_000),
-        (Slow::new(&[0, 0, 150], 0), 1_500),
-        (Slow::new(&[0, 375, 0], 10), 3_500),
-        (Slow::new(&[25, 25, 25], 0), 1_000),
-        (Slow::new(&[500, 500, 500], 0), 8_000),
-        (Slow::new(&[75, 75, 75], 20), 2_000),
-        (Slow::new(&[60, 60, 60], 50), 2_000),
-        (Slow::new(&[125, 125, 125], 50), 3_000),
-        (Slow::new(&[0, 75, 500, 200, 0], 0), 3_000),
-        (Slow::new(&[0, 150, 200, 200, 150], 35), 4_000),
+        (SlowCluster::new(&[0, 0, 75], 0), 1_000),
+        (SlowCluster::new(&[0, 0, 150], 0), 1_500),
+        (SlowCluster::new(&[0, 375, 0], 10), 3_500),
+        (SlowCluster::new(&[25, 25, 25], 0), 1_000),
+        (SlowCluster::new(&[500, 500, 500], 0), 8_000),
+        (SlowCluster::new(&[75, 75, 75], 20), 2_000),
+        (SlowCluster::new(&[60, 60, 60], 50), 2_000),
+        (SlowCluster::new(&[125, 125, 125], 50), 3_000),
+        (SlowCluster::new(&[0, 75, 500, 200, 0], 0), 3_000),
+        (SlowCluster::new(&[0, 150, 200, 200, 150], 35), 4_000),
     ];
     for (slow, most_ms) in cases {
         let mut world = slow.world();
@@ -341,10 +341,10 @@ fn slow_disks_elect_a_leader_after_the_death_of_one() {
 #[test]
 fn the_slow_disks_of_the_last_majority_of_five_elect_a_leader() {
     let cases = [
-        (Slow::new(&[0, 0, 75, 0, 0], 0), 1_500),
-        (Slow::new(&[0, 0, 200, 5, 75], 10), 3_000),
-        (Slow::new(&[0, 0, 5, 25, 500], 0), 5_000),
-        (Slow::new(&[0, 0, 150, 150, 150], 50), 3_000),
+        (SlowCluster::new(&[0, 0, 75, 0, 0], 0), 1_500),
+        (SlowCluster::new(&[0, 0, 200, 5, 75], 10), 3_000),
+        (SlowCluster::new(&[0, 0, 5, 25, 500], 0), 5_000),
+        (SlowCluster::new(&[0, 0, 150, 150, 150], 50), 3_000),
     ];
     for (slow, most_ms) in cases {
         let mut world = slow.world();
@@ -360,11 +360,11 @@ fn the_slow_disks_of_the_last_majority_of_five_elect_a_leader() {
 #[test]
 fn slow_disks_elect_a_leader_at_the_first_start() {
     let cases = [
-        (Slow::new(&[150, 0, 0], 0), 1_500),
-        (Slow::new(&[0, 150, 150], 20), 1_500),
-        (Slow::new(&[200, 200, 200], 50), 4_000),
-        (Slow::new(&[5, 500, 0, 200, 500], 35), 3_000),
-        (Slow::new(&[150, 150, 150, 150, 150], 10), 3_000),
+        (SlowCluster::new(&[150, 0, 0], 0), 1_500),
+        (SlowCluster::new(&[0, 150, 150], 20), 1_500),
+        (SlowCluster::new(&[200, 200, 200], 50), 4_000),
+        (SlowCluster::new(&[5, 500, 0, 200, 500], 35), 3_000),
+        (SlowCluster::new(&[150, 150, 150, 150, 150], 10), 3_000),
     ];
     for (slow, most_ms) in cases {
         let mut world = slow.world();
@@ -377,13 +377,13 @@ fn slow_disks_elect_a_leader_at_the_first_start() {
 #[cfg(feature = "long-tests")]
 fn a_leader_whose_disk_becomes_slow_leaves_the_lead_to_a_faster_one() {
     for one_way in [0, 25, 50] {
-        let slow = Slow::new(&[200, 1, 1], one_way);
+        let slow = SlowCluster::new(&[200, 1, 1], one_way);
         let mut world = slow.world();
         world.run(MS * 1_000);
         assert_eq!(world.leader(), 1);
         slow.slow_down(&mut world);
         for name in ["a", "b", "c", "d", "e"] {
-            let tag = world.ask(2, Client::None, acquire(name, 0));
+            let tag = world.ask(2, RetryIdentity::None, acquire(name, 0));
             world.run(MS * 1_000);
             assert!(matches!(world.answer(tag), Answer::Granted(_)));
         }
@@ -397,7 +397,7 @@ fn a_leader_whose_disk_becomes_slow_leaves_the_lead_to_a_faster_one() {
 /// would become a candidate at once.
 #[test]
 fn a_voter_waits_for_its_candidate_once_its_promise_is_durable() {
-    let slow = Slow::new(&[0, 0, 100], 10);
+    let slow = SlowCluster::new(&[0, 0, 100], 10);
     let mut world = slow.world();
     world.run(MS * 1_000);
     slow.slow_down(&mut world);
@@ -455,7 +455,7 @@ fn the_first_of_new_servers_leaves_it_to_others_too() {
 /// A lost packet delays all packets behind it by 200 ms and more.
 #[test]
 fn a_link_that_is_silent_for_a_moment_ends_no_try() {
-    let slow = Slow::new(&[0, 0, 300], 0);
+    let slow = SlowCluster::new(&[0, 0, 300], 0);
     let mut world = slow.world();
     world.run(MS * 1_000);
     slow.slow_down(&mut world);
@@ -472,7 +472,7 @@ fn a_link_that_is_silent_for_a_moment_ends_no_try() {
 
 #[test]
 fn a_leader_that_stands_again_over_slow_disks_is_elected() {
-    let slow = Slow::new(&[150, 150, 150], 20);
+    let slow = SlowCluster::new(&[150, 150, 150], 20);
     let mut world = slow.world();
     world.run(MS * 1_000);
     slow.slow_down(&mut world);

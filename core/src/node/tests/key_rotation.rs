@@ -3,7 +3,7 @@
 use super::*;
 use crate::base::ids::SessionId;
 use crate::node::input::{Proof, Token};
-use crate::node::request::proof::{Second, Secrets};
+use crate::node::request::proof::{SecondKeyRole, Secrets};
 
 const OLD: [u8; 32] = [7; 32];
 const NEW: [u8; 32] = [8; 32];
@@ -16,7 +16,7 @@ const fn replaced(secrets: Secrets) -> Input {
 }
 
 fn lock(world: &mut World, path: &str) -> Proof {
-    let tag = world.ask(1, Client::None, acquire(path, 0));
+    let tag = world.ask(1, RetryIdentity::None, acquire(path, 0));
     world.run(MS * 100);
     match world.reply(tag) {
         Some(Reply::Decided {
@@ -29,13 +29,13 @@ fn lock(world: &mut World, path: &str) -> Proof {
 }
 
 fn open_session(world: &mut World) -> (SessionId, Token) {
-    let open = Ask::OpenSession {
+    let open = ClientRequest::OpenSession {
         ttl_ms: 60_000,
         identifier: Bytes::new(),
         threads: false,
         grace_ms: None,
     };
-    let tag = world.ask(1, Client::None, open);
+    let tag = world.ask(1, RetryIdentity::None, open);
     world.run(MS * 100);
     match world.reply(tag) {
         Some(Reply::Decided {
@@ -47,8 +47,8 @@ fn open_session(world: &mut World) -> (SessionId, Token) {
     }
 }
 
-fn is_believed(world: &mut World, ask: Ask) -> bool {
-    let tag = world.ask(1, Client::None, ask);
+fn is_believed(world: &mut World, ask: ClientRequest) -> bool {
+    let tag = world.ask(1, RetryIdentity::None, ask);
     world.run(MS * 100);
     !matches!(world.reply(tag), Some(Reply::Failed(Failure::BadProof)))
 }
@@ -57,13 +57,13 @@ fn is_believed(world: &mut World, ask: Ask) -> bool {
 fn tokens_and_secrets_of_both_keys_are_good_while_there_are_two() {
     let mut world = World::new(1);
     world.run(MS * 100);
-    let renew = |proof: &Proof| Ask::Renew {
+    let renew = |proof: &Proof| ClientRequest::Renew {
         proof: proof.clone(),
         ttl_ms: None,
     };
-    let resume = |(session, secret)| Ask::Resume { session, secret };
+    let resume = |(session, secret)| ClientRequest::Resume { session, secret };
     let (before, session) = (lock(&mut world, "a"), open_session(&mut world));
-    let swapped = Secrets::new(NEW).accepting(Second::Old, OLD);
+    let swapped = Secrets::new(NEW).accepting(SecondKeyRole::Old, OLD);
     world.step(1, replaced(swapped));
     assert!(is_believed(&mut world, renew(&before)));
     assert!(is_believed(&mut world, resume(session)));
@@ -80,7 +80,7 @@ fn what_is_older_than_a_moment_is_counted_until_it_ends() {
     let mut world = World::new(1);
     world.run(MS * 100);
     let older = |world: &World, than| {
-        let (machine, mut count) = (&world.nodes[&1].machine, machine::OlderCount::new(than));
+        let (machine, mut count) = (&world.nodes[&1].machine, machine::OldTokenCount::new(than));
         (0..).find_map(|_| count.resume(machine)).unwrap()
     };
     let (before, _) = (lock(&mut world, "a"), open_session(&mut world));
@@ -90,7 +90,7 @@ fn what_is_older_than_a_moment_is_counted_until_it_ends() {
     lock(&mut world, "b");
     open_session(&mut world);
     assert_eq!(older(&world, swapped), 2);
-    world.ask(1, Client::None, Ask::release(before));
+    world.ask(1, RetryIdentity::None, ClientRequest::release(before));
     world.run(MS * 100);
     assert_eq!(older(&world, swapped), 1, "the session lives");
 }

@@ -3,8 +3,8 @@
 
 use super::*;
 use crate::config::Change;
-use crate::node::input::{Admin, Proof, Space};
-use crate::node::output::{NotReady, Why};
+use crate::node::input::{Admin, DiskSpace, Proof};
+use crate::node::output::{NotReady, TransferReason};
 use crate::protocol::command::Configure;
 
 fn led(seconds: u32) -> World {
@@ -14,7 +14,7 @@ fn led(seconds: u32) -> World {
     world
 }
 
-fn reasons(world: &World) -> Vec<Why> {
+fn reasons(world: &World) -> Vec<TransferReason> {
     let why = |(_, note): &(u64, OperatorEvent)| match note {
         OperatorEvent::HandingOver { why, .. } => Some(*why),
         _ => None,
@@ -38,9 +38,9 @@ fn an_operator_asks_any_server_for_another_leader() {
 #[test]
 fn what_arrives_during_a_hand_over_is_answered() {
     let mut world = led(1);
-    let before = world.ask(1, Client::None, acquire("a", 0));
+    let before = world.ask(1, RetryIdentity::None, acquire("a", 0));
     world.step(1, Input::HandOver { to: None });
-    let during = world.ask(2, Client::None, acquire("b", 0));
+    let during = world.ask(2, RetryIdentity::None, acquire("b", 0));
     world.run(MS * 100);
     assert_ne!(world.leader(), 1);
     assert!(matches!(world.answer(before), Answer::Granted(_)));
@@ -68,7 +68,7 @@ fn a_leader_whose_heir_falls_silent_goes_on() {
     world.isolate(3);
     let to = Some(NodeId::new(3));
     world.step(1, Input::HandOver { to });
-    let tag = world.ask(1, Client::None, acquire("a", 0));
+    let tag = world.ask(1, RetryIdentity::None, acquire("a", 0));
     world.run(MS * 600);
     assert_eq!(world.leader(), 1);
     assert!(
@@ -102,10 +102,10 @@ fn a_message_of_an_earlier_leader_starts_no_election() {
 #[test]
 fn a_leader_that_is_low_on_space_hands_over_and_is_not_elected() {
     let mut world = led(2);
-    let space = Space::Low;
+    let space = DiskSpace::Low;
     world.step(1, Input::Space { space });
     world.run(MS * 100);
-    assert_eq!(reasons(&world), [Why::Space]);
+    assert_eq!(reasons(&world), [TransferReason::Space]);
     let leader = world.leader();
     assert_ne!(leader, 1);
     world.isolate(leader);
@@ -117,9 +117,9 @@ fn a_leader_that_is_low_on_space_hands_over_and_is_not_elected() {
 fn a_leader_whose_disk_hangs_hands_over_before_it_stalls() {
     let mut world = led(2);
     world.hung = Some(1);
-    world.ask(2, Client::None, acquire("a", 0));
+    world.ask(2, RetryIdentity::None, acquire("a", 0));
     world.run(MS * 400);
-    assert_eq!(reasons(&world), [Why::Disk]);
+    assert_eq!(reasons(&world), [TransferReason::Disk]);
     assert_ne!(world.leader(), 1);
 }
 
@@ -128,7 +128,7 @@ fn a_server_that_stops_hands_over_and_leads_no_more() {
     let mut world = led(1);
     world.step(1, Input::Stop);
     world.run(MS * 50);
-    assert_eq!(reasons(&world), [Why::Stops]);
+    assert_eq!(reasons(&world), [TransferReason::Stops]);
     let leader = world.leader();
     assert_ne!(leader, 1);
     let to = Some(NodeId::new(1));
@@ -157,7 +157,7 @@ fn the_preferred_location_gets_the_leader_once_all_is_settled() {
     assert_eq!(world.leader(), 1, "not at once");
     world.run(MS * 6000);
     assert_eq!(world.leader(), 3);
-    assert_eq!(reasons(&world), [Why::Location]);
+    assert_eq!(reasons(&world), [TransferReason::Location]);
 }
 
 /// The disk hangs whenever its server leads, so the server reports good values until then.
@@ -168,11 +168,14 @@ fn the_preferred_location_is_avoided_for_a_while_once_it_failed() {
         let leads = world.leaders().contains(&3);
         world.hung = leads.then_some(3);
         let asked = world.leaders().first().copied().unwrap_or(1);
-        world.ask(asked, Client::None, acquire("a", 0));
+        world.ask(asked, RetryIdentity::None, acquire("a", 0));
         world.run(MS * 20);
     }
     let moves = reasons(&world);
-    let tried = moves.iter().filter(|why| **why == Why::Location).count();
+    let tried = moves
+        .iter()
+        .filter(|why| **why == TransferReason::Location)
+        .count();
     assert_eq!(tried, 1, "half a minute after it was elected: {moves:?}");
     assert_ne!(world.leader(), 3);
 }
@@ -181,7 +184,11 @@ fn configure(world: &mut World, change: Change) {
     let expect = world.nodes[&1].view().machine.shared().mark().change;
     let by = "ann".into();
     let change = Configure { expect, by, change };
-    let tag = world.ask(1, Client::None, Ask::Admin(Admin::Configure(change)));
+    let tag = world.ask(
+        1,
+        RetryIdentity::None,
+        ClientRequest::Admin(Admin::Configure(change)),
+    );
     world.run(MS * 100);
     assert!(matches!(world.answer(tag), Answer::Configured { .. }));
 }
@@ -204,7 +211,7 @@ fn the_preferred_location_is_the_latest_one_in_the_log() {
     configure(&mut world, Change::Policy(policy));
     world.run(MS * 6000);
     assert_eq!(world.leader(), 2);
-    assert_eq!(reasons(&world), [Why::Location]);
+    assert_eq!(reasons(&world), [TransferReason::Location]);
 }
 
 #[test]
@@ -219,7 +226,7 @@ fn a_leader_without_a_majority_takes_nothing_on_at_once() {
         "it still replicates"
     );
     let before = view.accepted;
-    let tag = world.ask(1, Client::None, acquire("a", 0));
+    let tag = world.ask(1, RetryIdentity::None, acquire("a", 0));
     world.run(MS * 20);
     assert_eq!(world.nodes[&1].view().accepted, before);
     assert_eq!(world.reply(tag), None);
@@ -239,8 +246,8 @@ fn drain(world: &mut World, at: u64, node: u64, drains: bool) {
         by: String::new(),
         change,
     };
-    let ask = Ask::Admin(Admin::Configure(configure));
-    let tag = world.ask(at, Client::None, ask);
+    let ask = ClientRequest::Admin(Admin::Configure(configure));
+    let tag = world.ask(at, RetryIdentity::None, ask);
     world.run(MS * 100);
     let answer = world.answer(tag);
     assert!(matches!(answer, Answer::Configured { .. }), "{answer:?}");
@@ -249,13 +256,13 @@ fn drain(world: &mut World, at: u64, node: u64, drains: bool) {
 #[test]
 fn a_leader_that_drains_hands_over_takes_no_clients_and_is_not_elected() {
     let mut world = led(2);
-    let held = world.ask(1, Client::None, acquire("a", 0));
+    let held = world.ask(1, RetryIdentity::None, acquire("a", 0));
     drain(&mut world, 2, 1, true);
-    assert_eq!(reasons(&world), [Why::Drains]);
+    assert_eq!(reasons(&world), [TransferReason::Drains]);
     let leader = world.leader();
     assert_ne!(leader, 1);
     assert!(matches!(world.answer(held), Answer::Granted(_)));
-    let refused = world.ask(1, Client::None, acquire("b", 0));
+    let refused = world.ask(1, RetryIdentity::None, acquire("b", 0));
     let node = NodeId::new(1);
     let drained = Reply::Failed(Failure::NotReady(NotReady::Drained { node }));
     assert_eq!(world.reply(refused), Some(&drained));
@@ -268,8 +275,8 @@ fn a_leader_that_drains_hands_over_takes_no_clients_and_is_not_elected() {
         panic!("it was free");
     };
     // A client can still release its locks at a drained server.
-    let back = Ask::release(Proof::of(&grant, token));
-    let back = world.ask(1, Client::None, back);
+    let back = ClientRequest::release(Proof::of(&grant, token));
+    let back = world.ask(1, RetryIdentity::None, back);
     world.run(MS * 100);
     let given = world.answer(back);
     assert!(matches!(given, Answer::Released { already: false, .. }));
@@ -284,7 +291,7 @@ fn a_leader_that_drains_hands_over_takes_no_clients_and_is_not_elected() {
     world.run(MS * 6000);
     assert_eq!(
         reasons(&world),
-        [Why::Drains],
+        [TransferReason::Drains],
         "no server returns the leadership to it"
     );
 }
@@ -292,7 +299,7 @@ fn a_leader_that_drains_hands_over_takes_no_clients_and_is_not_elected() {
 #[test]
 fn draining_servers_serve_while_no_other_is_there() {
     let mut world = led(3);
-    let held = world.ask(3, Client::None, acquire("a", 0));
+    let held = world.ask(3, RetryIdentity::None, acquire("a", 0));
     drain(&mut world, 3, 1, true);
     drain(&mut world, 3, 2, true);
     assert!(matches!(world.answer(held), Answer::Granted(_)));
@@ -300,14 +307,18 @@ fn draining_servers_serve_while_no_other_is_there() {
     world.run(MS * 2000);
     let leader = world.leader();
     for node in [1, 2] {
-        let asked = world.ask(node, Client::None, acquire(&alloc::format!("{node}"), 0));
+        let asked = world.ask(
+            node,
+            RetryIdentity::None,
+            acquire(&alloc::format!("{node}"), 0),
+        );
         world.run(MS * 100);
         assert!(matches!(world.answer(asked), Answer::Granted(_)), "{node}");
     }
     world.cut.clear();
     world.run(MS * 3000);
     assert_ne!(world.leader(), leader);
-    let refused = world.ask(leader, Client::None, acquire("c", 0));
+    let refused = world.ask(leader, RetryIdentity::None, acquire("c", 0));
     let node = NodeId::new(leader);
     let drained = Reply::Failed(Failure::NotReady(NotReady::Drained { node }));
     assert_eq!(world.reply(refused), Some(&drained));
@@ -320,16 +331,16 @@ fn a_draining_server_leads_while_no_other_can() {
     assert_ne!(world.leader(), 1);
     // One of the other servers is away, and the disk of the other one is full.
     world.isolate(2);
-    let space = Space::Low;
+    let space = DiskSpace::Low;
     world.step(3, Input::Space { space });
     world.run(MS * 2000);
     assert_eq!(world.leader(), 1, "to be served outranks it");
-    let space = Space::Enough;
+    let space = DiskSpace::Enough;
     world.step(3, Input::Space { space });
     world.run(MS * 6000);
     assert_eq!(world.leader(), 3);
     drain(&mut world, 3, 1, false);
-    let tag = world.ask(1, Client::None, acquire("b", 0));
+    let tag = world.ask(1, RetryIdentity::None, acquire("b", 0));
     world.run(MS * 100);
     assert!(matches!(world.answer(tag), Answer::Granted(_)));
 }

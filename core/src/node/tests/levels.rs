@@ -4,7 +4,11 @@ use super::*;
 
 fn remove_limit(world: &mut World, node: u64) -> Option<Reply> {
     let name = "builds".into();
-    let tag = world.ask(node, Client::None, Ask::RemoveLimit { name });
+    let tag = world.ask(
+        node,
+        RetryIdentity::None,
+        ClientRequest::RemoveLimit { name },
+    );
     world.run(MS * 100);
     world.reply(tag).cloned()
 }
@@ -112,6 +116,6 @@ fn a_server_stops_at_a_level_that_it_does_not_know() {
     let mut world = upgraded(&note.into());
     (1..=3).for_each(|node| world.step(node, Input::Tick));
     let level = Level::LATEST.get() + 1;
-    let halts = [1, 2, 3].map(|node| (node, Halt::UnknownLevel { level }));
+    let halts = [1, 2, 3].map(|node| (node, HaltReason::UnknownLevel { level }));
     assert_eq!(world.halts, halts);
 }

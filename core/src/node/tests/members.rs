@@ -4,14 +4,14 @@ use super::*;
 use crate::base::ids::Epoch;
 use crate::config::{PlannedRole, Role};
 use crate::node::input::Admin;
-use crate::node::output::{Halt, OperatorEvent};
+use crate::node::output::{HaltReason, OperatorEvent};
 use crate::protocol::command::Configure;
 use core::time::Duration;
 
-pub(super) fn change(world: &World, change: Change) -> Ask {
+pub(super) fn change(world: &World, change: Change) -> ClientRequest {
     let node = world.nodes.values().max_by_key(|node| node.view().applied);
     let expect = node.unwrap().view().machine.shared().mark().change;
-    Ask::Admin(Admin::Configure(Configure {
+    ClientRequest::Admin(Admin::Configure(Configure {
         expect,
         by: "ann".into(),
         change,
@@ -21,7 +21,7 @@ pub(super) fn change(world: &World, change: Change) -> Ask {
 /// Proposes a change at `node`, and asserts that it is made.
 pub(super) fn make(world: &mut World, node: u64, what: Change) {
     let ask = change(world, what);
-    let tag = world.ask(node, Client::None, ask);
+    let tag = world.ask(node, RetryIdentity::None, ask);
     world.run(MS * 50);
     let answer = world.answer(tag);
     assert!(matches!(answer, Answer::Configured { .. }), "{answer:?}");
@@ -71,14 +71,14 @@ fn voters(world: &World) -> Vec<u64> {
 }
 
 pub(super) fn hold(world: &mut World, node: u64, name: &str) {
-    let tag = world.ask(node, Client::None, acquire(name, 0));
+    let tag = world.ask(node, RetryIdentity::None, acquire(name, 0));
     world.run(MS * 100);
     let answer = world.answer(tag);
     assert!(matches!(answer, Answer::Granted(_)), "{answer:?}");
 }
 
 pub(super) fn is_held(world: &mut World, node: u64, name: &str) {
-    let tag = world.ask(node, Client::None, acquire(name, 0));
+    let tag = world.ask(node, RetryIdentity::None, acquire(name, 0));
     world.run(MS * 100);
     let answer = world.answer(tag);
     assert!(matches!(answer, Answer::Refused(_)), "{answer:?}");
@@ -187,7 +187,7 @@ fn a_leader_that_is_removed_steps_down_and_stops() {
     make(&mut world, old, remove(old));
     world.run(A_WHILE);
     assert_eq!(world.halts.len(), 1);
-    assert!(matches!(&world.halts[0], (node, Halt::Removed { .. }) if *node == old));
+    assert!(matches!(&world.halts[0], (node, HaltReason::Removed { .. }) if *node == old));
     world.nodes.remove(&old);
     let new = world.leader();
     assert_ne!(new, old);
@@ -275,7 +275,7 @@ fn a_change_survives_a_crash_anywhere() {
         hold(&mut world, 1, "a");
         let leader = world.leader();
         let ask = change(&world, remove(1 + leader % 3));
-        world.ask(leader, Client::None, ask);
+        world.ask(leader, RetryIdentity::None, ask);
         world.run(MS * steps / 4);
         world.net.clear();
         for node in 1..=3 {
@@ -400,7 +400,7 @@ fn a_follower_that_hears_its_leader_again_resends_at_once() {
     let other = 1 + leader % 3;
     world.cut.extend([(leader, other), (other, leader)]);
     world.run(MS * 100);
-    let tag = world.ask(other, Client::None, acquire("a", 0));
+    let tag = world.ask(other, RetryIdentity::None, acquire("a", 0));
     world.run(MS * 2_020); // just after a retry
     assert_eq!(world.leader(), leader, "the third one tells of it");
     assert!(world.reply(tag).is_none());
@@ -419,7 +419,11 @@ fn a_joining_server_without_the_earlier_log_gets_no_vote() {
     // A leader's base is the slot up to which its log records entries as decided. That is recorded
     // every 256 slots.
     for number in 0..600_u32 {
-        world.ask(1, Client::None, acquire(&alloc::format!("k{number}"), 0));
+        world.ask(
+            1,
+            RetryIdentity::None,
+            acquire(&alloc::format!("k{number}"), 0),
+        );
         world.run(MS);
     }
     world.start(1);
@@ -445,7 +449,7 @@ fn a_member_change_that_is_withdrawn_while_the_leader_waits_blocks_nothing() {
     // The removal is on its way to the disk while the new member arrives.
     world.hung = Some(1);
     let back = change(&world, remove(2));
-    world.ask(1, Client::None, back);
+    world.ask(1, RetryIdentity::None, back);
     arrive(&mut world, 2);
     world.run(MS * 200);
     assert!(world.nodes[&1].replica.is_ending(), "it waits for server 2");

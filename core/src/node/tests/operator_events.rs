@@ -1,10 +1,10 @@
 //! Events for logs and metrics are reported once, by one server.
 
 use super::*;
-use crate::machine::{Ended, What};
+use crate::machine::{EndedGrant, LockEventKind};
 use crate::node::input::Proof;
 
-fn ended(world: &World) -> Vec<(u64, Ended)> {
+fn ended(world: &World) -> Vec<(u64, EndedGrant)> {
     let ended = |(node, note): &(u64, OperatorEvent)| match note {
         OperatorEvent::Ended(ended) => Some((*node, *ended)),
         _ => None,
@@ -18,14 +18,14 @@ fn the_leader_tells_of_a_request_by_the_name_that_it_has_at_another_server() {
     world.run(MS * 1000);
     assert_eq!(world.leader(), 1);
     let named = TraceId(7);
-    let (tag, mut input) = world.request(Client::None, acquire("a", 0));
+    let (tag, mut input) = world.request(RetryIdentity::None, acquire("a", 0));
     if let Input::Request { request, .. } = &mut input {
         request.trace = named;
     }
     world.step(2, input);
     world.run(MS * 100);
     assert!(matches!(world.answer(tag), Answer::Granted(_)));
-    world.ask(2, Client::None, acquire("b", 0));
+    world.ask(2, RetryIdentity::None, acquire("b", 0));
     world.run(MS * 100);
     let told = |(node, note): &(u64, OperatorEvent)| match note {
         OperatorEvent::Decided { traces, .. } => {
@@ -43,8 +43,8 @@ fn a_grant_that_ended_is_told_of_once_also_after_a_restart() {
         let mut world = World::new(size);
         world.run(MS * 1000);
         let leader = world.leader();
-        world.ask(size, Client::None, acquire("expires", 0));
-        let tag = world.ask(size, Client::None, acquire("released", 0));
+        world.ask(size, RetryIdentity::None, acquire("expires", 0));
+        let tag = world.ask(size, RetryIdentity::None, acquire("released", 0));
         world.run(MS * 2000);
         let Some(Reply::Decided {
             answer: Answer::Granted(grant),
@@ -55,11 +55,17 @@ fn a_grant_that_ended_is_told_of_once_also_after_a_restart() {
             panic!("no other client has it");
         };
         let proof = Proof::of(grant, *token);
-        world.ask(size, Client::None, Ask::release(proof));
+        world.ask(size, RetryIdentity::None, ClientRequest::release(proof));
         world.run(MS * 15_000);
         let told = ended(&world);
         let how: Vec<_> = told.iter().map(|(node, one)| (*node, one.what)).collect();
-        assert_eq!(how, [(leader, What::Released), (leader, What::Expired)]);
+        assert_eq!(
+            how,
+            [
+                (leader, LockEventKind::Released),
+                (leader, LockEventKind::Expired)
+            ]
+        );
         let held: Vec<_> = told.iter().map(|(_, one)| one.held).collect();
         assert!(held[0] >= MS * 1900 && held[0] <= MS * 2100, "{held:?}");
         assert!(held[1] >= MS * 10_000, "{held:?}");

@@ -20,7 +20,7 @@ const TINY: usize = 64;
 const ROUND_MAX: [usize; 3] = [2 * TINY + 1_024, 2 * TINY + 256, 2 * TINY + 256];
 
 /// A single server with many records of each kind.
-struct Large {
+struct LargeServer {
     world: World,
     session: SessionId,
     ticket: TicketId,
@@ -30,16 +30,16 @@ fn key(text: &str) -> Key {
     Key::from_text(text).unwrap()
 }
 
-fn claim(name: &str, life: Life, wait_ms: u64) -> Acquire {
-    let parts = Parts::one(key(name), Mode::Exclusive);
+fn claim(name: &str, life: Lifetime, wait_ms: u64) -> Acquire {
+    let parts = LockSet::one(key(name), Mode::Exclusive);
     Acquire {
         wait_ms,
         ..Acquire::of(parts, life)
     }
 }
 
-fn open_session(identifier: String) -> Ask {
-    Ask::OpenSession {
+fn open_session(identifier: String) -> ClientRequest {
+    ClientRequest::OpenSession {
         ttl_ms: 3_600_000,
         identifier: identifier.into(),
         threads: true,
@@ -47,8 +47,8 @@ fn open_session(identifier: String) -> Ask {
     }
 }
 
-fn push(queue: &str, n: usize) -> Ask {
-    Ask::Push {
+fn push(queue: &str, n: usize) -> ClientRequest {
+    ClientRequest::Push {
         channel: key(&format!("{{_queue=\"{queue}\", n={n}u32}}")),
         data: Bytes::new(),
         replace: false,
@@ -59,38 +59,42 @@ fn push(queue: &str, n: usize) -> Ask {
     }
 }
 
-fn set_limit(name: String, group: &str) -> Ask {
+fn set_limit(name: String, group: &str) -> ClientRequest {
     let (group, max) = (Group::from_text(group).unwrap(), Some(1));
-    Ask::SetLimit { name, group, max }
+    ClientRequest::SetLimit { name, group, max }
 }
 
-impl Large {
+impl LargeServer {
     fn new(rows: usize) -> Self {
         let mut world = World::new(1);
         world.run(MS * 500);
-        let tag = world.ask(1, Client::None, open_session("owner".into()));
+        let tag = world.ask(1, RetryIdentity::None, open_session("owner".into()));
         let Answer::SessionOpened { session, .. } = *world.answer(tag) else {
             panic!("no session");
         };
-        let lease = Life::Lease { ttl_ms: 3_600_000 };
-        world.ask(1, Client::None, set_limit("per-repo".into(), "repo"));
-        world.ask(1, Client::None, Ask::Acquire(claim("busy", lease, 0)));
-        let waits = Ask::Acquire(claim("busy", lease, 3_600_000));
-        let tag = world.ask(1, Client::None, waits.clone());
+        let lease = Lifetime::Lease { ttl_ms: 3_600_000 };
+        world.ask(1, RetryIdentity::None, set_limit("per-repo".into(), "repo"));
+        world.ask(
+            1,
+            RetryIdentity::None,
+            ClientRequest::Acquire(claim("busy", lease, 0)),
+        );
+        let waits = ClientRequest::Acquire(claim("busy", lease, 3_600_000));
+        let tag = world.ask(1, RetryIdentity::None, waits.clone());
         let Answer::Queued { ticket, .. } = *world.answer(tag) else {
             panic!("no ticket");
         };
         for n in 0..rows {
-            let client = Client::Session {
+            let client = RetryIdentity::Session {
                 id: session,
                 seq: RequestSeq::new(n as u64 + 1),
                 done_through: RequestSeq::new(n as u64),
             };
-            let held = Ask::Acquire(claim(&format!("held/{n}"), Life::Session, 0));
+            let held = ClientRequest::Acquire(claim(&format!("held/{n}"), Lifetime::Session, 0));
             let limited = key(&format!("{{_limits=1u32, repo={n}u32}}"));
             let others = [
-                Ask::Acquire(claim(&format!("{{n={n}u32}}"), lease, 0)),
-                Ask::Acquire(Acquire::of(Parts::one(limited, Mode::Shared), lease)),
+                ClientRequest::Acquire(claim(&format!("{{n={n}u32}}"), lease, 0)),
+                ClientRequest::Acquire(Acquire::of(LockSet::one(limited, Mode::Shared), lease)),
                 open_session(format!("host-{n}")),
                 waits.clone(),
                 push("jobs", n),
@@ -98,7 +102,7 @@ impl Large {
                 set_limit(format!("l{}", n / 2), &format!("n={}u32", n / 2 + rows)),
             ];
             for ask in others {
-                let (_, input) = world.request(Client::None, ask);
+                let (_, input) = world.request(RetryIdentity::None, ask);
                 world.gathered.push_back(input);
             }
             world.ask(1, client, held);
@@ -126,8 +130,9 @@ impl Large {
     }
 
     /// A request from a connection.
-    fn request(&mut self, conn: u64, ask: Ask) -> (Tag, Input) {
-        let (tag, Input::Request { request, .. }) = self.world.request(Client::None, ask) else {
+    fn request(&mut self, conn: u64, ask: ClientRequest) -> (Tag, Input) {
+        let (tag, Input::Request { request, .. }) = self.world.request(RetryIdentity::None, ask)
+        else {
             panic!("it is a request");
         };
         let tag = Tag { conn, ..tag };
@@ -164,7 +169,7 @@ impl Large {
     /// round. Then the client disconnects.
     fn answers(
         &mut self,
-        ask: &Ask,
+        ask: &ClientRequest,
         (copies, wanted): (usize, usize),
     ) -> (Vec<Reply>, Vec<[usize; 3]>) {
         let requests = (0..copies).map(|_| self.request(2, ask.clone()));
@@ -182,7 +187,7 @@ impl Large {
     }
 
     /// How many rounds a request takes.
-    fn rounds_for(&mut self, conn: u64, ask: Ask) -> usize {
+    fn rounds_for(&mut self, conn: u64, ask: ClientRequest) -> usize {
         let (tag, input) = self.request(conn, ask);
         let mut inputs = vec![input];
         let mut rounds = core::iter::repeat_with(|| self.round(core::mem::take(&mut inputs)).0);
@@ -223,10 +228,10 @@ impl Large {
         Query::Explain(Box::new(Command {
             zone: ZoneId::default(),
             principal: Bytes::new(),
-            client: Client::None,
+            client: RetryIdentity::None,
             command_id: self.node().pending.last_command_id(),
             validity: Validity::ALWAYS,
-            operation: Operation::Acquire(claim("busy", Life::Static, 0)),
+            operation: Operation::Acquire(claim("busy", Lifetime::Static, 0)),
         }))
     }
 }
@@ -239,8 +244,8 @@ fn sorted_list() -> Query {
     })
 }
 
-fn inspect() -> Ask {
-    Ask::Stale(Query::Inspect { key: key("busy") })
+fn inspect() -> ClientRequest {
+    ClientRequest::Stale(Query::Inspect { key: key("busy") })
 }
 
 /// An answer as text, without the times and slots that move while it waits.
@@ -258,11 +263,11 @@ fn timeless(reply: &Reply) -> String {
 
 #[test]
 fn each_query_keeps_to_the_budget_of_a_round_and_gets_the_same_answer() {
-    let mut large = Large::new(ROWS);
+    let mut large = LargeServer::new(ROWS);
     let mut next = Some((Query::Config, false));
     while let Some((query, is_scan)) = next {
         large = large.with_budget(usize::MAX);
-        let (expected, rounds) = large.answers(&Ask::Stale(query.clone()), (1, 1));
+        let (expected, rounds) = large.answers(&ClientRequest::Stale(query.clone()), (1, 1));
         assert!(!matches!(expected[0], Reply::Failed(_)), "{expected:?}");
         assert_eq!(rounds.len(), 1, "{query:?}");
         large = large.with_budget(TINY);
@@ -285,7 +290,7 @@ fn each_query_keeps_to_the_budget_of_a_round_and_gets_the_same_answer() {
     }
     // A few of these wait for a snapshot, which has slices of its own. The others are refused.
     let counts = (1_000, 1_000 - limits::BACKUPS_MAX);
-    let (_, rounds) = large.answers(&Ask::Read(Query::Snapshot), counts);
+    let (_, rounds) = large.answers(&ClientRequest::Read(Query::Snapshot), counts);
     assert!(rounds.as_flattened().iter().all(|work| *work <= 2 * TINY));
 }
 
@@ -317,9 +322,9 @@ fn a_page_costs_no_more_in_a_larger_state() {
         items("empty"),
     ];
     let costs = |rows| {
-        let mut large = Large::new(rows);
+        let mut large = LargeServer::new(rows);
         queries.clone().map(|query| {
-            let (_, rounds) = large.answers(&Ask::Stale(query), (1, 1));
+            let (_, rounds) = large.answers(&ClientRequest::Stale(query), (1, 1));
             rounds.as_flattened().iter().sum::<usize>()
         })
     };
@@ -336,9 +341,9 @@ fn a_page_costs_no_more_in_a_larger_state() {
 
 #[test]
 fn scans_delay_neither_one_lock_nor_a_plain_page_nor_another_connection() {
-    let mut large = Large::new(ROWS).with_budget(4 * TINY);
-    let alone = large.rounds_for(3, Ask::Stale(sorted_list()));
-    let scans = (0..1_000).map(|_| large.request(2, Ask::Stale(sorted_list())).1);
+    let mut large = LargeServer::new(ROWS).with_budget(4 * TINY);
+    let alone = large.rounds_for(3, ClientRequest::Stale(sorted_list()));
+    let scans = (0..1_000).map(|_| large.request(2, ClientRequest::Stale(sorted_list())).1);
     let scans = scans.collect();
     large.round(scans);
     let mut rounds_for = |conn, ask| large.rounds_for(conn, ask);
@@ -348,17 +353,17 @@ fn scans_delay_neither_one_lock_nor_a_plain_page_nor_another_connection() {
     });
     assert_eq!(rounds_for(2, inspect()), 1);
     assert_eq!(
-        rounds_for(2, Ask::Read(Query::Inspect { key: key("a") })),
+        rounds_for(2, ClientRequest::Read(Query::Inspect { key: key("a") })),
         1
     );
-    assert!(rounds_for(3, Ask::Stale(plain)) <= 2);
+    assert!(rounds_for(3, ClientRequest::Stale(plain)) <= 2);
     // It waits for one scan of the other connection, not for all.
-    assert!(rounds_for(3, Ask::Stale(sorted_list())) <= 2 * alone + 2);
+    assert!(rounds_for(3, ClientRequest::Stale(sorted_list())) <= 2 * alone + 2);
 }
 
 #[test]
 fn a_congested_connection_gets_no_answers_and_takes_no_room_from_others() {
-    let mut large = Large::new(2);
+    let mut large = LargeServer::new(2);
     large.node().limits.queues.reads = 10;
     let congestion = |conn, is_congested| Input::Congestion { conn, is_congested };
     let mut inputs = vec![congestion(2, true), congestion(3, true)];
@@ -377,27 +382,27 @@ fn a_congested_connection_gets_no_answers_and_takes_no_room_from_others() {
 
 #[test]
 fn a_watch_searches_past_events_in_slices_and_then_waits() {
-    let mut large = Large::new(ROWS).with_budget(TINY);
+    let mut large = LargeServer::new(ROWS).with_budget(TINY);
     let what = Watched::Locks(EventQuery {
         of: Scope::Lock(key("later")),
         after: Some(EventId::default()),
         limit: 9,
     });
     let wait_ms = 50_000;
-    let (tag, input) = large.request(2, Ask::Watch(Watch { what, wait_ms }));
+    let (tag, input) = large.request(2, ClientRequest::Watch(Watch { what, wait_ms }));
     assert_eq!(large.round(vec![input]).0, []);
     assert_eq!(large.node().reads.backlog_len(), 1);
     while large.node().reads.backlog_len() > 0 {
         assert_eq!(large.round(Vec::new()).0, []);
     }
-    large.world.ask(1, Client::None, acquire("later", 0));
+    large.world.ask(1, RetryIdentity::None, acquire("later", 0));
     let reply = large.world.reply(tag);
     assert!(matches!(reply, Some(Reply::Events { page, .. }) if page.transitions.len() == 1));
 }
 
 #[test]
 fn the_work_of_a_node_includes_a_loop_that_counts_nothing_itself() {
-    let mut large = Large::new(100);
+    let mut large = LargeServer::new(100);
     let node = large.node();
     let (before, digest) = (node.work(), node.machine.digest());
     assert_eq!(node.machine.callers_at(NodeId::new(1)).len(), 101);
@@ -407,7 +412,7 @@ fn the_work_of_a_node_includes_a_loop_that_counts_nothing_itself() {
 
 #[test]
 fn a_watcher_of_a_congested_connection_gets_its_event_later() {
-    let mut large = Large::new(2);
+    let mut large = LargeServer::new(2);
     let what = Watched::Locks(EventQuery {
         of: Scope::Lock(key("later")),
         after: None,
@@ -419,12 +424,12 @@ fn a_watcher_of_a_congested_connection_gets_its_event_later() {
     };
     let watch = |wait_ms| {
         let what = what.clone();
-        Ask::Watch(Watch { what, wait_ms })
+        ClientRequest::Watch(Watch { what, wait_ms })
     };
     let [(short, first), (long, second)] = [5, 50_000].map(|ms| large.request(2, watch(ms)));
     large.round(vec![first, second, congestion(true)]);
     let before = EventId::end_of(large.node().machine.applied());
-    large.world.ask(1, Client::None, acquire("later", 0));
+    large.world.ask(1, RetryIdentity::None, acquire("later", 0));
     large.world.run(MS * 10);
     assert_eq!(large.world.reply(long), None);
     // The end of a wait does not skip the event.
@@ -438,7 +443,7 @@ fn a_watcher_of_a_congested_connection_gets_its_event_later() {
 
 #[test]
 fn users_of_one_connection_take_turns() {
-    let mut large = Large::new(2).with_budget(TINY);
+    let mut large = LargeServer::new(2).with_budget(TINY);
     let flood = (0..100).map(|_| large.request(2, inspect()).1).collect();
     large.round(flood);
     large.world.principal = Principal::Root;
@@ -448,7 +453,7 @@ fn users_of_one_connection_take_turns() {
 /// Otherwise the oldest watchers of a busy zone would take all turns.
 #[test]
 fn the_search_of_a_watcher_does_not_overtake_a_query_that_waits() {
-    let mut large = Large::new(2);
+    let mut large = LargeServer::new(2);
     let what = Watched::Locks(EventQuery {
         of: Scope::Lock(key("later")),
         after: None,
@@ -459,10 +464,10 @@ fn the_search_of_a_watcher_does_not_overtake_a_query_that_waits() {
         is_congested,
     };
     let wait_ms = 50_000;
-    let (watcher, watch) = large.request(2, Ask::Watch(Watch { what, wait_ms }));
+    let (watcher, watch) = large.request(2, ClientRequest::Watch(Watch { what, wait_ms }));
     let (reader, read) = large.request(2, inspect());
     large.round(vec![watch, congestion(true), read]);
-    large.world.ask(1, Client::None, acquire("later", 0));
+    large.world.ask(1, RetryIdentity::None, acquire("later", 0));
     large.round(vec![congestion(false)]);
     let (replies, _) = large.round(Vec::new());
     let order: Vec<Tag> = replies.into_iter().map(|(tag, _)| tag).collect();
@@ -471,8 +476,8 @@ fn the_search_of_a_watcher_does_not_overtake_a_query_that_waits() {
 
 #[test]
 fn searches_of_the_whole_history_for_one_lock_delay_no_plain_read() {
-    let mut large = Large::new(ROWS).with_budget(TINY);
-    let search = Ask::Stale(Query::Events(EventQuery {
+    let mut large = LargeServer::new(ROWS).with_budget(TINY);
+    let search = ClientRequest::Stale(Query::Events(EventQuery {
         of: Scope::Lock(key("unused")),
         after: None,
         limit: 9,
@@ -488,13 +493,13 @@ fn a_flood_of_new_watchers_does_not_starve_a_watcher_of_many_locks() {
     let watch = |of| {
         let (after, limit, wait_ms) = (None, 9, 50_000);
         let what = Watched::Locks(EventQuery { of, after, limit });
-        Ask::Watch(Watch { what, wait_ms })
+        ClientRequest::Watch(Watch { what, wait_ms })
     };
-    let mut large = Large::new(2).with_budget(TINY);
+    let mut large = LargeServer::new(2).with_budget(TINY);
     let (prefix, selector) = (path_prefix("later"), None);
     let (tag, input) = large.request(2, watch(Scope::Locks { prefix, selector }));
     large.round(vec![input]);
-    large.world.ask(1, Client::None, acquire("later", 0));
+    large.world.ask(1, RetryIdentity::None, acquire("later", 0));
     assert_eq!(large.world.reply(tag), None);
     large.world.now = large.world.now.plus(WATCH_PAUSE);
     // A round has time to check one watcher.
@@ -508,8 +513,8 @@ fn a_flood_of_new_watchers_does_not_starve_a_watcher_of_many_locks() {
 
 #[test]
 fn a_long_search_rests_between_slices_while_other_lanes_answer() {
-    let mut large = Large::new(ROWS).with_budget(TINY);
-    let (_, search) = large.request(2, Ask::Stale(sorted_list()));
+    let mut large = LargeServer::new(ROWS).with_budget(TINY);
+    let (_, search) = large.request(2, ClientRequest::Stale(sorted_list()));
     large.round(vec![search]);
     for _ in 0..3 {
         let began = large.world.now;

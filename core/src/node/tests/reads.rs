@@ -3,7 +3,7 @@
 
 use super::*;
 use crate::replica::fitness::Fitness;
-use crate::replica::message::Beat;
+use crate::replica::message::LeaderBeat;
 
 const TAG: Tag = Tag {
     conn: 9,
@@ -35,12 +35,12 @@ impl World {
             zone: ZoneId::default(),
             principal: Principal::Local,
             on_behalf_of: None,
-            client: Client::None,
+            client: RetryIdentity::None,
             trace: TraceId::default(),
             from: None,
             claimant: None,
-            timing: Timing::default(),
-            ask: Ask::Read(Query::Inspect {
+            timing: RequestTiming::default(),
+            ask: ClientRequest::Read(Query::Inspect {
                 key: Key::from_path("a").unwrap(),
             }),
         };
@@ -52,7 +52,7 @@ impl World {
         let message = Message::Pong {
             round,
             promised,
-            beat: Beat::default(),
+            beat: LeaderBeat::default(),
             decided: Slot::new(0),
             clock_ns: 0,
             fitness: Fitness::default(),
@@ -106,12 +106,12 @@ fn reads_of_one_tick_share_one_round() {
             zone: ZoneId::default(),
             principal: Principal::Local,
             on_behalf_of: None,
-            client: Client::None,
+            client: RetryIdentity::None,
             trace: TraceId::default(),
             from: None,
             claimant: None,
-            timing: Timing::default(),
-            ask: Ask::Read(Query::Inspect {
+            timing: RequestTiming::default(),
+            ask: ClientRequest::Read(Query::Inspect {
                 key: Key::from_path("a").unwrap(),
             }),
         };

@@ -8,7 +8,7 @@ fn long_in_vain() -> (World, Tag) {
     let mut world = World::new(3);
     world.run(MS * 500);
     world.is_lost = |_, message| matches!(message, Message::Forward { .. });
-    let tag = world.ask(2, Client::None, acquire("a", 0));
+    let tag = world.ask(2, RetryIdentity::None, acquire("a", 0));
     world.run(MS * 5000);
     world.is_lost = |_, _| false;
     assert_eq!(world.reply(tag), None, "no client got the answer");
@@ -24,7 +24,7 @@ fn a_command_that_was_refused_is_soon_proposed_again() {
         boot: world.nodes[&1].identity().1,
         message: Message::Refuse {
             numbers: (1..10).collect(),
-            reason: crate::replica::message::Refused::NotLeader,
+            reason: crate::replica::message::ProposalRefusal::NotLeader,
         },
     };
     world.step(2, refuse);
@@ -37,7 +37,7 @@ fn a_command_that_was_refused_is_soon_proposed_again() {
 #[test]
 fn what_was_sent_before_an_answered_command_is_soon_sent_again() {
     let (mut world, tag) = long_in_vain();
-    let later = world.ask(2, Client::None, acquire("b", 0));
+    let later = world.ask(2, RetryIdentity::None, acquire("b", 0));
     world.run(MS * 600);
     assert!(matches!(world.answer(later), Answer::Granted(_)));
     assert!(matches!(world.answer(tag), Answer::Granted(_)));
@@ -54,10 +54,14 @@ fn what_a_leader_takes_before_its_late_tick_is_decided_all_the_same() {
     world.step(1, Input::Flush);
     // One request is sent before the tick, the other one with it, when the leader has its majority
     // again.
-    let sent = world.ask(1, Client::None, acquire("a", 0));
+    let sent = world.ask(1, RetryIdentity::None, acquire("a", 0));
     let key = Key::from_path("a").unwrap();
-    let read = world.ask(1, Client::None, Ask::Read(Query::Inspect { key }));
-    let (kept, request) = world.request(Client::None, acquire("b", 0));
+    let read = world.ask(
+        1,
+        RetryIdentity::None,
+        ClientRequest::Read(Query::Inspect { key }),
+    );
+    let (kept, request) = world.request(RetryIdentity::None, acquire("b", 0));
     let node = world.nodes.get_mut(&1).unwrap();
     node.step(world.now, request, &mut Vec::new()); // without a flush
     world.step(1, Input::Tick);
@@ -73,8 +77,8 @@ fn what_a_leader_takes_before_its_late_tick_is_decided_all_the_same() {
 fn a_waiter_at_the_leader_gets_its_lock_without_a_timer() {
     let mut world = World::new(1);
     world.run(MS * 50);
-    let held = world.ask(1, Client::None, acquire("a", 0));
-    let waits = world.ask(1, Client::None, acquire("a", 60_000));
+    let held = world.ask(1, RetryIdentity::None, acquire("a", 0));
+    let waits = world.ask(1, RetryIdentity::None, acquire("a", 60_000));
     let Some(Reply::Decided {
         answer: Answer::Granted(grant),
         token: Some(token),
@@ -84,6 +88,6 @@ fn a_waiter_at_the_leader_gets_its_lock_without_a_timer() {
         panic!("{:?}", world.reply(held));
     };
     let proof = input::Proof::of(grant, *token);
-    world.ask(1, Client::None, Ask::release(proof));
+    world.ask(1, RetryIdentity::None, ClientRequest::release(proof));
     assert!(matches!(world.answer(waits), Answer::Granted(_)));
 }

@@ -43,10 +43,10 @@ fn proof((grant, token): &(Grant, Token)) -> Proof {
 }
 
 fn view(world: &mut World, node: u64, path: &str) -> LockView {
-    let ask = Ask::Read(Query::Inspect {
+    let ask = ClientRequest::Read(Query::Inspect {
         key: Key::from_path(path).unwrap(),
     });
-    let tag = world.ask(node, Client::None, ask);
+    let tag = world.ask(node, RetryIdentity::None, ask);
     world.run(MS * 300);
     match world.reply(tag) {
         Some(Reply::Lock { view, .. }) => view.clone(),
@@ -54,18 +54,18 @@ fn view(world: &mut World, node: u64, path: &str) -> LockView {
     }
 }
 
-fn key(number: u128) -> Client {
-    Client::Key(RequestId::new(number))
+fn key(number: u128) -> RetryIdentity {
+    RetryIdentity::Key(RequestId::new(number))
 }
 
 fn open(world: &mut World, ttl_ms: u64) -> SessionId {
-    let open = Ask::OpenSession {
+    let open = ClientRequest::OpenSession {
         ttl_ms,
         identifier: Bytes::new(),
         threads: true,
         grace_ms: None,
     };
-    let tag = world.ask(2, Client::None, open);
+    let tag = world.ask(2, RetryIdentity::None, open);
     world.run(MS);
     match world.answer(tag) {
         Answer::SessionOpened { session, .. } => *session,
@@ -73,8 +73,8 @@ fn open(world: &mut World, ttl_ms: u64) -> SessionId {
     }
 }
 
-fn numbered(id: SessionId, seq: u64) -> Client {
-    Client::Session {
+fn numbered(id: SessionId, seq: u64) -> RetryIdentity {
+    RetryIdentity::Session {
         id,
         seq: RequestSeq::new(seq),
         done_through: RequestSeq::default(),
@@ -86,22 +86,22 @@ fn a_stale_read_needs_no_quorum_and_says_where_it_was_true() {
     let mut world = World::new(3);
     world.run(MS * 500);
     let key = Key::from_path("a").unwrap();
-    let ask = || Ask::Stale(Query::Inspect { key: key.clone() });
-    let tag = world.ask(1, Client::None, acquire("a", 0));
+    let ask = || ClientRequest::Stale(Query::Inspect { key: key.clone() });
+    let tag = world.ask(1, RetryIdentity::None, acquire("a", 0));
     world.run(MS * 100);
     assert!(matches!(world.answer(tag), Answer::Granted(_)));
     world.isolate(3);
-    let tag = world.ask(3, Client::None, ask());
+    let tag = world.ask(3, RetryIdentity::None, ask());
     let applied = world.nodes[&3].view().applied;
     let Some(Reply::Lock { view, slot, .. }) = world.reply(tag) else {
         panic!("it is answered at once");
     };
     assert_eq!((view.holders.len(), *slot), (1, applied));
     // The third server does not know what is decided without it.
-    let more = world.ask(1, Client::None, acquire("b", 0));
+    let more = world.ask(1, RetryIdentity::None, acquire("b", 0));
     world.run(MS * 100);
     assert!(matches!(world.answer(more), Answer::Granted(_)));
-    let tag = world.ask(3, Client::None, ask());
+    let tag = world.ask(3, RetryIdentity::None, ask());
     let Some(Reply::Lock { slot, .. }) = world.reply(tag) else {
         panic!("it is answered at once");
     };
@@ -113,7 +113,11 @@ fn any_server_answers_any_request() {
     let mut world = cluster();
     let mut fence = Fence::new(0);
     for node in 1..=3 {
-        let tag = world.ask(node, Client::None, acquire(&alloc::format!("k{node}"), 0));
+        let tag = world.ask(
+            node,
+            RetryIdentity::None,
+            acquire(&alloc::format!("k{node}"), 0),
+        );
         world.run(MS);
         let (grant, _) = grant(&world, tag);
         assert!(grant.fence > fence, "fences rise");
@@ -124,22 +128,22 @@ fn any_server_answers_any_request() {
 #[test]
 fn a_held_lock_is_refused_released_and_granted_again() {
     let mut world = cluster();
-    let first = world.ask(2, Client::None, acquire("a", 0));
+    let first = world.ask(2, RetryIdentity::None, acquire("a", 0));
     world.run(MS);
-    let second = world.ask(3, Client::None, acquire("a", 0));
+    let second = world.ask(3, RetryIdentity::None, acquire("a", 0));
     world.run(MS);
     assert!(matches!(
         world.answer(second),
         Answer::Refused(Refusal::Held { .. })
     ));
     let proof = proof(&grant(&world, first));
-    let release = world.ask(3, Client::None, Ask::release(proof));
+    let release = world.ask(3, RetryIdentity::None, ClientRequest::release(proof));
     world.run(MS);
     assert!(matches!(
         world.answer(release),
         Answer::Released { already: false, .. }
     ));
-    let third = world.ask(1, Client::None, acquire("a", 0));
+    let third = world.ask(1, RetryIdentity::None, acquire("a", 0));
     world.run(MS);
     assert!(grant(&world, third).0.fence > grant(&world, first).0.fence);
 }
@@ -147,13 +151,13 @@ fn a_held_lock_is_refused_released_and_granted_again() {
 #[test]
 fn a_waiter_without_a_session_is_granted_in_its_turn() {
     let mut world = cluster();
-    let first = world.ask(2, Client::None, acquire("a", 0));
+    let first = world.ask(2, RetryIdentity::None, acquire("a", 0));
     world.run(MS);
-    let second = world.ask(3, Client::None, acquire("a", 60_000));
+    let second = world.ask(3, RetryIdentity::None, acquire("a", 60_000));
     world.run(MS);
     assert!(matches!(world.answer(second), Answer::Queued { .. }));
     let proof = proof(&grant(&world, first));
-    world.ask(2, Client::None, Ask::release(proof));
+    world.ask(2, RetryIdentity::None, ClientRequest::release(proof));
     world.run(MS * 5);
     assert!(grant(&world, second).0.fence > grant(&world, first).0.fence);
 }
@@ -161,15 +165,15 @@ fn a_waiter_without_a_session_is_granted_in_its_turn() {
 #[test]
 fn a_waiter_that_went_away_is_passed_over() {
     let mut world = cluster();
-    let first = world.ask(2, Client::None, acquire("a", 0));
+    let first = world.ask(2, RetryIdentity::None, acquire("a", 0));
     world.run(MS);
-    let second = world.ask(3, Client::None, acquire("a", 60_000));
-    let third = world.ask(3, Client::None, acquire("a", 60_000));
+    let second = world.ask(3, RetryIdentity::None, acquire("a", 60_000));
+    let third = world.ask(3, RetryIdentity::None, acquire("a", 60_000));
     world.run(MS);
     world.step(3, gone(second));
     world.run(MS);
     let proof = proof(&grant(&world, first));
-    world.ask(2, Client::None, Ask::release(proof));
+    world.ask(2, RetryIdentity::None, ClientRequest::release(proof));
     world.run(MS * 5);
     assert_eq!(
         grant(&world, third).0.fence.get(),
@@ -180,13 +184,13 @@ fn a_waiter_that_went_away_is_passed_over() {
 #[test]
 fn a_waiter_that_goes_away_while_it_is_confirmed_leaves_no_grant() {
     let mut world = cluster();
-    let first = world.ask(2, Client::None, acquire("a", 0));
+    let first = world.ask(2, RetryIdentity::None, acquire("a", 0));
     world.run(MS);
-    let second = world.ask(3, Client::None, acquire("a", 60_000));
+    let second = world.ask(3, RetryIdentity::None, acquire("a", 60_000));
     world.run(MS);
     world.cut.push((3, 1)); // the confirm will be late
     let proof = proof(&grant(&world, first));
-    world.ask(2, Client::None, Ask::release(proof));
+    world.ask(2, RetryIdentity::None, ClientRequest::release(proof));
     world.run(MS * 5);
     assert!(matches!(world.answer(second), Answer::Queued { .. }));
     world.step(3, gone(second));
@@ -204,7 +208,7 @@ fn a_waiter_that_goes_away_while_it_is_confirmed_leaves_no_grant() {
 fn a_grant_whose_caller_went_away_is_given_back() {
     let mut world = cluster();
     world.cut.push((1, 2)); // the answer will be late
-    let tag = world.ask(2, Client::None, acquire("a", 0));
+    let tag = world.ask(2, RetryIdentity::None, acquire("a", 0));
     world.step(2, gone(tag));
     world.cut.clear();
     world.run(MS * 500);
@@ -213,20 +217,20 @@ fn a_grant_whose_caller_went_away_is_given_back() {
 
 /// Two holders that share a lock, and the request with which the first one wants to hold it alone.
 /// The request has no key.
-fn shared_by_two(world: &mut World) -> ([(Grant, Token); 2], Ask) {
+fn shared_by_two(world: &mut World) -> ([(Grant, Token); 2], ClientRequest) {
     let mut share = acquire("a", 0);
-    if let Ask::Acquire(acquire) = &mut share {
+    if let ClientRequest::Acquire(acquire) = &mut share {
         let key = acquire.parts.first().key.clone();
-        acquire.parts = Parts::one(key, Mode::Shared);
+        acquire.parts = LockSet::one(key, Mode::Shared);
     }
-    let tags = [2, 2].map(|node| world.ask(node, Client::None, share.clone()));
+    let tags = [2, 2].map(|node| world.ask(node, RetryIdentity::None, share.clone()));
     world.run(MS);
     let grants = tags.map(|tag| grant(world, tag));
     let Proof {
         key, fence, token, ..
     } = proof(&grants[0]);
-    let convert = Ask::Convert(Convert {
-        parts: Parts::one(key, Mode::Exclusive),
+    let convert = ClientRequest::Convert(Convert {
+        parts: LockSet::one(key, Mode::Exclusive),
         fence,
         session: None,
         token,
@@ -241,10 +245,14 @@ fn shared_by_two(world: &mut World) -> ([(Grant, Token); 2], Ask) {
 fn a_holder_that_goes_away_while_it_converts_is_not_robbed() {
     let mut world = cluster();
     let ([one, other], convert) = shared_by_two(&mut world);
-    world.ask(2, Client::None, Ask::release(proof(&other)));
+    world.ask(
+        2,
+        RetryIdentity::None,
+        ClientRequest::release(proof(&other)),
+    );
     world.run(MS);
     world.cut.push((1, 2)); // the answer will be late
-    let tag = world.ask(2, Client::None, convert);
+    let tag = world.ask(2, RetryIdentity::None, convert);
     world.step(2, gone(tag));
     world.cut.clear();
     world.run(MS * 500);
@@ -257,11 +265,15 @@ fn a_holder_that_goes_away_while_it_converts_is_not_robbed() {
 fn nor_is_one_that_goes_away_while_it_is_confirmed() {
     let mut world = cluster();
     let ([_, other], convert) = shared_by_two(&mut world);
-    let waits = world.ask(2, Client::None, convert.clone());
+    let waits = world.ask(2, RetryIdentity::None, convert.clone());
     world.run(MS);
     assert!(matches!(world.answer(waits), Answer::Queued { .. }));
     world.cut.push((2, 1)); // the confirm will be late
-    world.ask(3, Client::None, Ask::release(proof(&other)));
+    world.ask(
+        3,
+        RetryIdentity::None,
+        ClientRequest::release(proof(&other)),
+    );
     world.run(MS * 5);
     world.step(2, gone(waits));
     world.deliver(); // the cancel is lost too, so that the confirm comes before it
@@ -275,7 +287,7 @@ fn nor_is_one_that_goes_away_while_it_is_confirmed() {
 #[test]
 fn a_wrong_proof_reaches_no_log() {
     let mut world = cluster();
-    let tag = world.ask(2, Client::None, acquire("a", 0));
+    let tag = world.ask(2, RetryIdentity::None, acquire("a", 0));
     world.run(MS);
     let right = proof(&grant(&world, tag));
     let before = world.nodes[&1].view().accepted;
@@ -302,7 +314,7 @@ fn a_wrong_proof_reaches_no_log() {
         },
     ];
     for proof in wrong {
-        let tag = world.ask(2, Client::None, Ask::release(proof));
+        let tag = world.ask(2, RetryIdentity::None, ClientRequest::release(proof));
         assert_eq!(world.reply(tag), Some(&Reply::Failed(Failure::BadProof)));
     }
     assert_eq!(
@@ -310,7 +322,7 @@ fn a_wrong_proof_reaches_no_log() {
         before,
         "nothing was proposed"
     );
-    let tag = world.ask(3, Client::None, Ask::release(right));
+    let tag = world.ask(3, RetryIdentity::None, ClientRequest::release(right));
     world.run(MS);
     assert!(
         matches!(world.answer(tag), Answer::Released { .. }),
@@ -321,13 +333,13 @@ fn a_wrong_proof_reaches_no_log() {
 #[test]
 fn a_session_is_resumed_with_its_secret_only() {
     let mut world = cluster();
-    let open = Ask::OpenSession {
+    let open = ClientRequest::OpenSession {
         ttl_ms: 10_000,
         identifier: Bytes::new(),
         threads: false,
         grace_ms: None,
     };
-    let tag = world.ask(2, Client::None, open);
+    let tag = world.ask(2, RetryIdentity::None, open);
     world.run(MS);
     let Some(Reply::Decided {
         answer: Answer::SessionOpened { session, .. },
@@ -337,11 +349,15 @@ fn a_session_is_resumed_with_its_secret_only() {
     else {
         panic!("no session: {:?}", world.reply(tag));
     };
-    let right = world.ask(3, Client::None, Ask::Resume { session, secret });
+    let right = world.ask(
+        3,
+        RetryIdentity::None,
+        ClientRequest::Resume { session, secret },
+    );
     let wrong = world.ask(
         3,
-        Client::None,
-        Ask::Resume {
+        RetryIdentity::None,
+        ClientRequest::Resume {
             session,
             secret: Token([0; 32]),
         },
@@ -366,7 +382,7 @@ fn a_retry_at_another_server_gets_the_same_grant() {
 fn a_leader_that_dies_with_a_request_loses_nothing_and_does_nothing_twice() {
     let mut world = cluster();
     world.cut.extend([(2, 3), (3, 2), (1, 3), (3, 1), (1, 2)]);
-    let tag = world.ask(2, Client::None, acquire("a", 0));
+    let tag = world.ask(2, RetryIdentity::None, acquire("a", 0));
     world.run(MS);
     assert!(
         world.reply(tag).is_none(),
@@ -388,7 +404,7 @@ fn a_read_sees_every_write_that_was_answered_before() {
     let mut world = cluster();
     for round in 0..20 {
         let path = alloc::format!("k{round}");
-        let tag = world.ask(1 + round % 3, Client::None, acquire(&path, 0));
+        let tag = world.ask(1 + round % 3, RetryIdentity::None, acquire(&path, 0));
         world.run(MS);
         let fence = grant(&world, tag).0.fence;
         let view = view(&mut world, 1 + (round + 1) % 3, &path);
@@ -403,10 +419,10 @@ fn a_read_sees_every_write_that_was_answered_before() {
 fn a_cut_off_leader_answers_no_read() {
     let mut world = cluster();
     world.isolate(1);
-    let ask = Ask::Read(Query::Inspect {
+    let ask = ClientRequest::Read(Query::Inspect {
         key: Key::from_path("a").unwrap(),
     });
-    let tag = world.ask(1, Client::None, ask);
+    let tag = world.ask(1, RetryIdentity::None, ask);
     world.run(MS * 100);
     assert_eq!(
         world.nodes[&1].view().role,
@@ -437,15 +453,15 @@ fn without_a_quorum_requests_are_soon_refused() {
     let refused = Some(&Reply::Failed(Failure::NoQuorum));
     let read = || {
         let key = Key::from_path("a").unwrap();
-        Ask::Read(Query::Inspect { key })
+        ClientRequest::Read(Query::Inspect { key })
     };
-    let early = [acquire("a", 0), read()].map(|ask| world.ask(3, Client::None, ask));
+    let early = [acquire("a", 0), read()].map(|ask| world.ask(3, RetryIdentity::None, ask));
     world.run(MS * 1000);
     assert!(early.iter().all(|tag| world.reply(*tag).is_none()));
     world.run(LEADER_PATIENCE);
     assert!(early.iter().all(|tag| world.reply(*tag) == refused));
     for ask in [acquire("a", 0), read()] {
-        let tag = world.ask(3, Client::None, ask);
+        let tag = world.ask(3, RetryIdentity::None, ask);
         assert_eq!(world.reply(tag), refused);
     }
 }
@@ -453,7 +469,7 @@ fn without_a_quorum_requests_are_soon_refused() {
 #[test]
 fn a_lease_ends_when_it_should_and_not_before() {
     let mut world = cluster();
-    let tag = world.ask(2, Client::None, acquire("a", 0));
+    let tag = world.ask(2, RetryIdentity::None, acquire("a", 0));
     world.run(MS);
     grant(&world, tag);
     world.run(MS * 9_000);
@@ -468,7 +484,7 @@ fn a_lease_ends_when_it_should_and_not_before() {
 #[test]
 fn a_change_of_leader_neither_ends_nor_doubles_a_lease() {
     let mut world = cluster();
-    let tag = world.ask(2, Client::None, acquire("a", 0));
+    let tag = world.ask(2, RetryIdentity::None, acquire("a", 0));
     world.run(MS * 5_000);
     world.nodes.remove(&1);
     world.run(MS * 4_500);
@@ -529,7 +545,7 @@ fn a_follower_that_was_away_catches_up_from_the_log() {
     for number in 0..5000_u32 {
         world.ask(
             1,
-            Client::None,
+            RetryIdentity::None,
             acquire(&alloc::format!("k{}", number % 10), 0),
         );
         if number % 100 == 0 {
@@ -557,12 +573,12 @@ fn a_follower_that_was_away_catches_up_from_the_log() {
 fn what_was_decided_too_late_for_a_caller_without_a_name_is_undone() {
     let mut world = cluster();
     let mut forever = acquire("a", 0);
-    if let Ask::Acquire(acquire) = &mut forever {
-        acquire.life = Life::Static;
+    if let ClientRequest::Acquire(acquire) = &mut forever {
+        acquire.life = Lifetime::Static;
     }
     // The leader has the request, but cannot decide it until the caller's server has given up.
     world.cut.extend([(1, 2), (1, 3), (2, 3), (3, 2), (3, 1)]);
-    let tag = world.ask(2, Client::None, forever);
+    let tag = world.ask(2, RetryIdentity::None, forever);
     world.run(REQUEST_PATIENCE + MS * 500);
     assert_eq!(world.reply(tag), Some(&Reply::Failed(Failure::CutOff)));
     world.cut.clear();
@@ -577,7 +593,7 @@ fn what_was_decided_too_late_for_a_caller_without_a_name_is_undone() {
 fn a_command_whose_number_is_forgotten_is_not_waited_for() {
     let mut world = cluster();
     world.is_lost = |from, message| from == 2 && matches!(message, Message::Forward { .. });
-    let stuck = world.ask(2, Client::None, acquire("a", 0));
+    let stuck = world.ask(2, RetryIdentity::None, acquire("a", 0));
     world.is_lost = |_, _| false;
     let node = world.nodes.get_mut(&2).unwrap();
     let cancel = Operation::Cancel {
@@ -588,7 +604,7 @@ fn a_command_whose_number_is_forgotten_is_not_waited_for() {
     for _ in 0..=COMMAND_ID_WINDOW {
         node.pending.next_command_id();
     }
-    let other = world.ask(2, Client::None, acquire("b", 0));
+    let other = world.ask(2, RetryIdentity::None, acquire("b", 0));
     world.run(MS * 300);
     grant(&world, other);
     world.run(MS * 300);

@@ -4,7 +4,7 @@ use super::*;
 use crate::base::ids::{ChangeId, SessionId, TicketId};
 use crate::config::{Enforcement, KeyHash, Quota, Right, Role, Rule, UserQuota, Verb};
 use crate::node::input::{Admin, Proof, Token, Verify, Watch, Watched};
-use crate::node::output::Finding;
+use crate::node::output::AuditReason;
 use crate::protocol::answer::Refusal;
 use crate::protocol::command::{Cause, Configure, Force, Kill, Write};
 use crate::protocol::key::locks_named;
@@ -29,14 +29,14 @@ fn configure(world: &mut World, change: Change) {
     let seen = world.nodes[&1].view().machine.shared().mark().change;
     let ask = configured(seen, change);
     let before = core::mem::replace(&mut world.principal, Principal::Local);
-    let tag = world.ask(1, Client::None, ask);
+    let tag = world.ask(1, RetryIdentity::None, ask);
     world.run(MS * 20);
     assert!(matches!(world.answer(tag), Answer::Configured { .. }));
     world.principal = before;
 }
 
-fn configured(expect: ChangeId, change: Change) -> Ask {
-    Ask::Admin(Admin::Configure(Configure {
+fn configured(expect: ChangeId, change: Change) -> ClientRequest {
+    ClientRequest::Admin(Admin::Configure(Configure {
         expect,
         by: String::new(),
         change,
@@ -87,12 +87,12 @@ fn world() -> World {
     world
 }
 
-fn ask_as(world: &mut World, user: &str, ask: Ask) -> Reply {
+fn ask_as(world: &mut World, user: &str, ask: ClientRequest) -> Reply {
     world.principal = match user {
         "" => Principal::Local,
         user => key_of(user),
     };
-    let tag = world.ask(1, Client::None, ask);
+    let tag = world.ask(1, RetryIdentity::None, ask);
     world.run(MS * 20);
     world.principal = Principal::Local;
     world.reply(tag).expect("it is answered").clone()
@@ -102,7 +102,7 @@ fn path(name: &str) -> Key {
     Key::from_path(name).unwrap()
 }
 
-fn granted(world: &mut World, user: &str, ask: Ask) -> Proof {
+fn granted(world: &mut World, user: &str, ask: ClientRequest) -> Proof {
     match ask_as(world, user, ask) {
         Reply::Decided {
             answer: Answer::Granted(grant),
@@ -152,42 +152,42 @@ fn queries(lock: &str) -> [Query; 10] {
 }
 
 /// Operations on locks for which the client needs no grant.
-fn others(lock: &str) -> [Ask; 7] {
+fn others(lock: &str) -> [ClientRequest; 7] {
     let key = || path(lock);
     let (fence, session, after_ms) = (Fence::new(7), SessionId::new(7), None);
     [
-        Ask::Resize {
+        ClientRequest::Resize {
             key: key(),
             capacity: 2,
         },
-        Ask::Force(Force {
+        ClientRequest::Force(Force {
             key: key(),
             fence,
             after_ms,
             cause: cause(),
         }),
-        Ask::Kill(Kill {
+        ClientRequest::Kill(Kill {
             session,
             cause: cause(),
         }),
-        Ask::Write {
+        ClientRequest::Write {
             write: Box::new(Write {
                 value: Some(Bytes::new()),
                 ..Write::on(key())
             }),
             proof: None,
         },
-        Ask::Pass {
+        ClientRequest::Pass {
             key: key(),
             fence: None,
         },
-        Ask::Admin(Admin::HandOver { to: None }),
+        ClientRequest::Admin(Admin::HandOver { to: None }),
         configured(ChangeId::new(0), Change::Policy(Policy::default())),
     ]
 }
 
 /// All requests. Those about a lock are about this one.
-pub(super) fn samples(lock: &str) -> Vec<Ask> {
+pub(super) fn samples(lock: &str) -> Vec<ClientRequest> {
     let key = || path(lock);
     let (fence, session, ticket) = (Fence::new(7), SessionId::new(7), TicketId::new(7));
     let proof = || Proof {
@@ -197,42 +197,42 @@ pub(super) fn samples(lock: &str) -> Vec<Ask> {
         token: Token([7; 32]),
         bound: None,
     };
-    let watch = |what| Ask::Watch(Watch { what, wait_ms: 1 });
+    let watch = |what| ClientRequest::Watch(Watch { what, wait_ms: 1 });
     let position = 1;
     let asks = [
         acquire(lock, 0),
-        Ask::release(proof()),
-        Ask::Transfer {
+        ClientRequest::release(proof()),
+        ClientRequest::Transfer {
             proof: proof(),
             to: ticket,
         },
-        Ask::Renew {
+        ClientRequest::Renew {
             proof: proof(),
             ttl_ms: None,
         },
-        Ask::Convert(proof().convert(Parts::one(key(), Mode::Shared), 0)),
-        Ask::Cancel { ticket },
-        Ask::OpenSession {
+        ClientRequest::Convert(proof().convert(LockSet::one(key(), Mode::Shared), 0)),
+        ClientRequest::Cancel { ticket },
+        ClientRequest::OpenSession {
             ttl_ms: 10_000,
             identifier: Bytes::new(),
             threads: false,
             grace_ms: None,
         },
-        Ask::Resume {
+        ClientRequest::Resume {
             session,
             secret: Token([7; 32]),
         },
-        Ask::KeepAlive { session },
-        Ask::CloseSession { session },
+        ClientRequest::KeepAlive { session },
+        ClientRequest::CloseSession { session },
         watch(Watched::Locks(past_of(lock))),
         watch(Watched::Position { ticket, position }),
-        Ask::Servers,
-        Ask::Me,
-        Ask::Elsewhere {
+        ClientRequest::Servers,
+        ClientRequest::Me,
+        ClientRequest::Elsewhere {
             zone: "nowhere".into(),
             ask: Box::new(acquire(lock, 0)),
         },
-        Ask::Explain {
+        ClientRequest::Explain {
             ask: Box::new(acquire(lock, 0)),
             is_stale: true,
         },
@@ -246,34 +246,40 @@ pub(super) fn samples(lock: &str) -> Vec<Ask> {
 
 /// The verbs that allow a request about a lock under `deploy/`, and whether a rule must name that
 /// lock.
-fn allowed(ask: &Ask) -> (&'static [Verb], bool) {
+fn allowed(ask: &ClientRequest) -> (&'static [Verb], bool) {
     const ANY: &[Verb] = &Verb::ALL;
     const LOCK: &[Verb] = &[Verb::Lock, Verb::Admin];
     const FORCE: &[Verb] = &[Verb::Force, Verb::Admin];
     const ADMIN: &[Verb] = &[Verb::Admin];
     match ask {
-        Ask::Acquire(_)
-        | Ask::Transfer { .. }
-        | Ask::Renew { .. }
-        | Ask::Convert(_)
-        | Ask::Resize { .. }
-        | Ask::Write { .. }
-        | Ask::Push { .. }
-        | Ask::Pass { .. } => (LOCK, true),
-        Ask::Complete { .. } | Ask::FailAttempt { .. } | Ask::ReportFailure { .. } => (ANY, false),
-        Ask::SetLimit { .. } | Ask::RemoveLimit { .. } => (ADMIN, false),
-        Ask::Cancel { .. } | Ask::OpenSession { .. } | Ask::KeepAlive { .. } => (LOCK, false),
-        Ask::Release { .. } | Ask::Resume { .. } | Ask::CloseSession { .. } => (ANY, false),
-        Ask::Servers | Ask::Me => (ANY, false),
-        Ask::Force(_)
-        | Ask::RetryItem { .. }
-        | Ask::DropItem { .. }
-        | Ask::DropFailedItem { .. } => (FORCE, true),
-        Ask::Kill(_) => (FORCE, false),
-        Ask::Admin(_) | Ask::Elsewhere { .. } => (ADMIN, false),
-        Ask::Explain { ask, .. } => allowed(ask),
-        Ask::Watch(watch) => (ANY, matches!(watch.what, Watched::Locks(_))),
-        Ask::Read(query) | Ask::Stale(query) => match query {
+        ClientRequest::Acquire(_)
+        | ClientRequest::Transfer { .. }
+        | ClientRequest::Renew { .. }
+        | ClientRequest::Convert(_)
+        | ClientRequest::Resize { .. }
+        | ClientRequest::Write { .. }
+        | ClientRequest::Push { .. }
+        | ClientRequest::Pass { .. } => (LOCK, true),
+        ClientRequest::Complete { .. }
+        | ClientRequest::FailAttempt { .. }
+        | ClientRequest::ReportFailure { .. } => (ANY, false),
+        ClientRequest::SetLimit { .. } | ClientRequest::RemoveLimit { .. } => (ADMIN, false),
+        ClientRequest::Cancel { .. }
+        | ClientRequest::OpenSession { .. }
+        | ClientRequest::KeepAlive { .. } => (LOCK, false),
+        ClientRequest::Release { .. }
+        | ClientRequest::Resume { .. }
+        | ClientRequest::CloseSession { .. } => (ANY, false),
+        ClientRequest::Servers | ClientRequest::Me => (ANY, false),
+        ClientRequest::Force(_)
+        | ClientRequest::RetryItem { .. }
+        | ClientRequest::DropItem { .. }
+        | ClientRequest::DropFailedItem { .. } => (FORCE, true),
+        ClientRequest::Kill(_) => (FORCE, false),
+        ClientRequest::Admin(_) | ClientRequest::Elsewhere { .. } => (ADMIN, false),
+        ClientRequest::Explain { ask, .. } => allowed(ask),
+        ClientRequest::Watch(watch) => (ANY, matches!(watch.what, Watched::Locks(_))),
+        ClientRequest::Read(query) | ClientRequest::Stale(query) => match query {
             Query::Config | Query::Snapshot | Query::Explain(_) => (ADMIN, false),
             Query::Inspect { .. } | Query::Verify(_) | Query::Events(_) => (ANY, true),
             Query::List(_)
@@ -289,9 +295,9 @@ fn allowed(ask: &Ask) -> (&'static [Verb], bool) {
 }
 
 /// Counts the variants of requests and queries.
-fn kinds(asks: &[Ask]) -> usize {
-    let inner = |ask: &Ask| match ask {
-        Ask::Read(query) | Ask::Stale(query) => core::mem::discriminant(query),
+fn kinds(asks: &[ClientRequest]) -> usize {
+    let inner = |ask: &ClientRequest| match ask {
+        ClientRequest::Read(query) | ClientRequest::Stale(query) => core::mem::discriminant(query),
         _ => core::mem::discriminant(&Query::Config),
     };
     let mut kinds: Vec<_> = asks
@@ -340,7 +346,7 @@ fn only_the_clusters_secret_lets_servers_in() {
     );
     assert!(is_forbidden(&ask_as(&mut world, "admin", invite.clone())));
     world.principal = Principal::Root;
-    let tag = world.ask(1, Client::None, invite);
+    let tag = world.ask(1, RetryIdentity::None, invite);
     world.run(MS * 20);
     assert!(matches!(world.answer(tag), Answer::Configured { .. }));
     let shared = world.nodes[&1].view().machine.shared();
@@ -362,7 +368,7 @@ fn a_refusal_names_the_user_the_operation_and_how_to_allow_it() {
     let unknown = said(ask_as(&mut world, "unknown", acquire("a", 0)));
     assert!(unknown.starts_with("unknown API key"), "{unknown}");
     world.principal = Principal::Anonymous;
-    let tag = world.ask(1, Client::None, Ask::Servers);
+    let tag = world.ask(1, RetryIdentity::None, ClientRequest::Servers);
     let anonymous = said(world.reply(tag).unwrap().clone());
     assert!(anonymous.starts_with("not authenticated"), "{anonymous}");
 }
@@ -374,15 +380,15 @@ fn half_hidden(world: &mut World) -> Proof {
         mode: Mode::Exclusive,
     });
     let both = Acquire::of(
-        Parts::new(parts.into()).unwrap(),
-        Life::Lease { ttl_ms: 60_000 },
+        LockSet::new(parts.into()).unwrap(),
+        Lifetime::Lease { ttl_ms: 60_000 },
     );
-    granted(world, "", Ask::Acquire(both))
+    granted(world, "", ClientRequest::Acquire(both))
 }
 
 /// The answer to a user. Asserts that it never mentions a hidden lock.
 fn shown(world: &mut World, query: Query) -> Reply {
-    let reply = ask_as(world, "read", Ask::Read(query));
+    let reply = ask_as(world, "read", ClientRequest::Read(query));
     let text = alloc::format!("{reply:?}");
     assert!(!text.contains("secret"), "{text}");
     reply
@@ -420,7 +426,7 @@ fn answers_leave_out_the_locks_that_a_user_may_not_see() {
         after_ms: None,
         cause: cause(),
     };
-    let refused = ask_as(&mut world, "force", Ask::Force(force));
+    let refused = ask_as(&mut world, "force", ClientRequest::Force(force));
     assert!(is_forbidden(&refused) && !alloc::format!("{refused:?}").contains("secret"));
 }
 
@@ -445,9 +451,13 @@ fn a_claim_that_a_user_may_not_see_is_not_there() {
     let all = shown(&mut world, Query::Waiting(crowd));
     assert!(matches!(all, Reply::Waiting { page, .. } if page.claims.is_empty()));
     for ticket in [ticket, TicketId::new(3)] {
-        let place = ask_as(&mut world, "read", Ask::Read(Query::Position { ticket }));
+        let place = ask_as(
+            &mut world,
+            "read",
+            ClientRequest::Read(Query::Position { ticket }),
+        );
         assert!(matches!(place, Reply::Position { place: None, .. }));
-        let cancelled = ask_as(&mut world, "lock", Ask::Cancel { ticket });
+        let cancelled = ask_as(&mut world, "lock", ClientRequest::Cancel { ticket });
         let refused = Answer::Refused(Refusal::NoSuchTicket);
         assert!(matches!(cancelled, Reply::Decided { answer, .. } if answer == refused));
     }
@@ -463,20 +473,25 @@ fn a_zone_that_a_user_may_not_see_is_like_one_that_there_is_not() {
         // well.
         let is_proved = matches!(
             ask,
-            Ask::CloseSession { .. }
-                | Ask::Read(Query::SessionContents { .. })
-                | Ask::Stale(Query::SessionContents { .. })
+            ClientRequest::CloseSession { .. }
+                | ClientRequest::Read(Query::SessionContents { .. })
+                | ClientRequest::Stale(Query::SessionContents { .. })
         );
-        if is_proved || matches!(ask, Ask::Elsewhere { .. } | Ask::Admin(_)) {
+        if is_proved
+            || matches!(
+                ask,
+                ClientRequest::Elsewhere { .. } | ClientRequest::Admin(_)
+            )
+        {
             continue;
         }
         let zone = String::from("prod");
-        let elsewhere = Ask::Elsewhere {
+        let elsewhere = ClientRequest::Elsewhere {
             zone,
             ask: Box::new(ask.clone()),
         };
         let none = ask_as(&mut world, "lock", elsewhere);
-        let (tag, mut input) = world.request(Client::None, ask.clone());
+        let (tag, mut input) = world.request(RetryIdentity::None, ask.clone());
         if let Input::Request { request, .. } = &mut input {
             (request.zone, request.principal) = (ZoneId::new(1), key_of("lock"));
         }
@@ -493,7 +508,7 @@ fn a_zone_that_a_user_may_not_see_is_like_one_that_there_is_not() {
     }
     let ask = Box::new(acquire("a", 0));
     let zone = "nowhere".into();
-    let admin = ask_as(&mut world, "admin", Ask::Elsewhere { zone, ask });
+    let admin = ask_as(&mut world, "admin", ClientRequest::Elsewhere { zone, ask });
     assert_eq!(admin, Reply::Failed(Failure::NoSuchZone));
 }
 
@@ -502,7 +517,7 @@ fn a_zone_that_a_user_may_not_see_is_like_one_that_there_is_not() {
 fn a_right_that_is_taken_back_counts_at_once() {
     let mut world = world();
     let proof = granted(&mut world, "lock", acquire("deploy/prod", 0));
-    let watch = Ask::Watch(Watch {
+    let watch = ClientRequest::Watch(Watch {
         what: Watched::Locks(EventQuery {
             of: Scope::Lock(path("deploy/prod")),
             after: None,
@@ -511,19 +526,19 @@ fn a_right_that_is_taken_back_counts_at_once() {
         wait_ms: 1_000,
     });
     world.principal = key_of("lock");
-    let watched = world.ask(1, Client::None, watch);
+    let watched = world.ask(1, RetryIdentity::None, watch);
     let user = String::from("lock");
     let rule = Rule {
         user: user.clone(),
         right: right(Verb::Lock, "deploy/*", Some(0)),
     };
     configure(&mut world, Change::Disallow(rule));
-    let renew = Ask::Renew {
+    let renew = ClientRequest::Renew {
         proof: proof.clone(),
         ttl_ms: None,
     };
     assert!(is_forbidden(&ask_as(&mut world, "lock", renew)));
-    let released = ask_as(&mut world, "lock", Ask::release(proof));
+    let released = ask_as(&mut world, "lock", ClientRequest::release(proof));
     assert!(matches!(
         released,
         Reply::Decided {
@@ -534,7 +549,7 @@ fn a_right_that_is_taken_back_counts_at_once() {
     world.run(MS * 1_100);
     assert!(world.reply(watched).is_some_and(is_forbidden));
     configure(&mut world, Change::RemoveUser(user));
-    let gone = ask_as(&mut world, "lock", Ask::Servers);
+    let gone = ask_as(&mut world, "lock", ClientRequest::Servers);
     assert!(matches!(gone, Reply::Failed(Failure::Unauthenticated(_))));
 }
 
@@ -543,7 +558,7 @@ fn rights_that_warn_refuse_nothing_and_say_what_they_would() {
     let mut world = world();
     configure(&mut world, Change::Enforce(Enforcement::Warn));
     let told = |world: &World| {
-        let is_told = |(_, note): &&(u64, OperatorEvent)| matches!(note, OperatorEvent::Audited(audited) if matches!(audited.finding, Finding::Waived(_)));
+        let is_told = |(_, note): &&(u64, OperatorEvent)| matches!(note, OperatorEvent::Audited(audited) if matches!(audited.finding, AuditReason::Waived(_)));
         world.notes.iter().filter(is_told).count()
     };
     granted(&mut world, "lock", acquire("deploy/prod", 0));
@@ -566,7 +581,7 @@ fn rights_that_warn_refuse_nothing_and_say_what_they_would() {
     let reply = ask_as(&mut world, "lock", configured(seen, admin));
     assert!(is_forbidden(&reply), "{reply:?}");
     world.principal = Principal::Anonymous;
-    let tag = world.ask(1, Client::None, Ask::Servers);
+    let tag = world.ask(1, RetryIdentity::None, ClientRequest::Servers);
     assert!(matches!(
         world.reply(tag),
         Some(Reply::Failed(Failure::Unauthenticated(_)))

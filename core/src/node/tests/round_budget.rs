@@ -18,9 +18,10 @@ fn started(size: u64) -> World {
 }
 
 /// Gives requests to server 1 in one round.
-fn ask_at_once(world: &mut World, asks: impl Iterator<Item = Ask>) -> Vec<Tag> {
-    let (tags, inputs): (Vec<Tag>, Vec<Input>) =
-        asks.map(|ask| world.request(Client::None, ask)).unzip();
+fn ask_at_once(world: &mut World, asks: impl Iterator<Item = ClientRequest>) -> Vec<Tag> {
+    let (tags, inputs): (Vec<Tag>, Vec<Input>) = asks
+        .map(|ask| world.request(RetryIdentity::None, ask))
+        .unzip();
     world.gathered.extend(inputs);
     world.step(1, Input::Flush);
     tags
@@ -118,14 +119,16 @@ fn an_entry_has_few_commands_with_many_keys() {
             key: Key::from_path(&format!("{nth}/{key}")).unwrap(),
             mode: Mode::Exclusive,
         };
-        let parts = Parts::new((0..64).map(part).collect()).unwrap();
-        Ask::Acquire(Acquire::of(parts, Life::Static))
+        let parts = LockSet::new((0..64).map(part).collect()).unwrap();
+        ClientRequest::Acquire(Acquire::of(parts, Lifetime::Static))
     };
     let mut world = started(1);
     let tags = ask_at_once(&mut world, (0..100).map(claim));
     assert!(held(&world, 1) <= 2048 && longest_round(&mut world, 1, 6400) <= 2048);
-    let releases = tags.iter().map(|tag| Ask::release(proof(&world, *tag)));
-    let releases: Vec<Ask> = releases.collect();
+    let releases = tags
+        .iter()
+        .map(|tag| ClientRequest::release(proof(&world, *tag)));
+    let releases: Vec<ClientRequest> = releases.collect();
     ask_at_once(&mut world, releases.into_iter());
     assert!(held(&world, 1) >= 6400 - 2048 && longest_round(&mut world, 1, 0) <= 2048);
 }
@@ -133,12 +136,16 @@ fn an_entry_has_few_commands_with_many_keys() {
 #[test]
 fn a_renewal_and_a_claim_of_another_zone_overtake_a_flood_that_keeps_its_order() {
     let mut world = started(1);
-    let lease = world.ask(1, Client::None, acquire("lease", 0));
+    let lease = world.ask(1, RetryIdentity::None, acquire("lease", 0));
     let (proof, ttl_ms) = (proof(&world, lease), None);
     let flood = flood(&mut world);
     // Rounds without a tick, in which the flood must stay in the queue.
     (0..4).for_each(|_| world.step(1, Input::Flush));
-    let renewal = world.ask(1, Client::None, Ask::Renew { proof, ttl_ms });
+    let renewal = world.ask(
+        1,
+        RetryIdentity::None,
+        ClientRequest::Renew { proof, ttl_ms },
+    );
     let (claim, input) = in_zone(&mut world, 1, acquire("other", 0));
     world.step(1, input);
     longest_round(&mut world, 1, FLOOD + 2);
@@ -155,7 +162,7 @@ fn a_renewal_and_a_claim_of_another_zone_overtake_a_flood_that_keeps_its_order()
 
 /// Three servers whose queues of commands, of waiters, and at the leader have these lengths.
 fn with_queues(commands: usize, waiters: usize, proposals: usize) -> World {
-    let mut limits = Limits::default();
+    let mut limits = NodeLimits::default();
     (limits.queues.commands, limits.queues.waiters) = (commands, waiters);
     limits.bounds.proposals = proposals;
     let mut world = World::limited(3, None, limits);
@@ -163,8 +170,8 @@ fn with_queues(commands: usize, waiters: usize, proposals: usize) -> World {
     world
 }
 
-fn in_zone(world: &mut World, zone: u32, ask: Ask) -> (Tag, Input) {
-    let (tag, mut input) = world.request(Client::None, ask);
+fn in_zone(world: &mut World, zone: u32, ask: ClientRequest) -> (Tag, Input) {
+    let (tag, mut input) = world.request(RetryIdentity::None, ask);
     if let Input::Request { request, .. } = &mut input {
         request.zone = ZoneId::new(zone);
     }
@@ -175,10 +182,13 @@ fn in_zone(world: &mut World, zone: u32, ask: Ask) -> (Tag, Input) {
 fn a_flood_that_is_refused_leaves_room_for_a_renewal_and_another_zone() {
     for (commands, proposals, node) in [(16, 99, 1), (16, 99, 2), (99, 16, 1), (99, 16, 2)] {
         let mut world = with_queues(commands, 99, proposals);
-        let lease = world.ask(node, Client::None, acquire("lease", 0));
+        let lease = world.ask(node, RetryIdentity::None, acquire("lease", 0));
         let (proof, ttl_ms) = (proof(&world, lease), None);
         let flood = (0..40).map(|nth| (0, acquire(&format!("{nth}"), 0)));
-        let quiet = [(0, Ask::Renew { proof, ttl_ms }), (1, acquire("other", 0))];
+        let quiet = [
+            (0, ClientRequest::Renew { proof, ttl_ms }),
+            (1, acquire("other", 0)),
+        ];
         let all = flood.chain(quiet);
         let (tags, inputs): (Vec<Tag>, Vec<Input>) = all
             .map(|(zone, ask)| in_zone(&mut world, zone, ask))
@@ -196,16 +206,16 @@ fn a_flood_that_is_refused_leaves_room_for_a_renewal_and_another_zone() {
 #[test]
 fn waiters_that_fill_a_server_keep_out_only_claims_of_their_zone() {
     let mut world = with_queues(99, 16, 99);
-    let held = world.ask(1, Client::None, acquire("a", 0));
+    let held = world.ask(1, RetryIdentity::None, acquire("a", 0));
     for _ in 0..16 {
-        world.ask(1, Client::None, acquire("a", 60_000));
+        world.ask(1, RetryIdentity::None, acquire("a", 60_000));
     }
-    let refused = world.ask(1, Client::None, acquire("a", 60_000));
+    let refused = world.ask(1, RetryIdentity::None, acquire("a", 60_000));
     assert_eq!(world.reply(refused), Some(&Reply::Failed(Failure::Busy)));
     let (other, input) = in_zone(&mut world, 1, acquire("a", 60_000));
     world.step(1, input);
-    let release = Ask::release(proof(&world, held));
-    let release = world.ask(1, Client::None, release);
+    let release = ClientRequest::release(proof(&world, held));
+    let release = world.ask(1, RetryIdentity::None, release);
     world.run(MS);
     assert!(matches!(world.answer(other), Answer::Granted(_)));
     assert!(matches!(world.answer(release), Answer::Released { .. }));
@@ -216,8 +226,8 @@ fn waiters_that_fill_a_server_keep_out_only_claims_of_their_zone() {
 fn renewals_that_wait_for_a_hung_disk_keep_their_leases() {
     let mut world = started(1);
     let claim = |nth| {
-        let parts = Parts::one(Key::from_path(&format!("l{nth}")).unwrap(), Mode::Exclusive);
-        Ask::Acquire(Acquire::of(parts, Life::Lease { ttl_ms: 1000 }))
+        let parts = LockSet::one(Key::from_path(&format!("l{nth}")).unwrap(), Mode::Exclusive);
+        ClientRequest::Acquire(Acquire::of(parts, Lifetime::Lease { ttl_ms: 1000 }))
     };
     let leases = ask_at_once(&mut world, (0..2 * ENTRY_COST_MAX).map(claim));
     world.run(MS);
@@ -226,11 +236,11 @@ fn renewals_that_wait_for_a_hung_disk_keep_their_leases() {
         &mut world,
         (0..2000).map(|nth| acquire(&format!("{nth}"), 0)),
     );
-    let renewals = leases.iter().map(|tag| Ask::Renew {
+    let renewals = leases.iter().map(|tag| ClientRequest::Renew {
         proof: proof(&world, *tag),
         ttl_ms: None,
     });
-    let renewals: Vec<Ask> = renewals.collect();
+    let renewals: Vec<ClientRequest> = renewals.collect();
     let renewals = ask_at_once(&mut world, renewals.into_iter());
     world.run(MS * 1200);
     world.hung = None;
@@ -245,7 +255,7 @@ fn renewals_that_wait_for_a_hung_disk_keep_their_leases() {
 #[test]
 fn many_waiters_that_leave_are_reported_some_at_a_time() {
     let mut world = with_queues(1024, 1024, 1024);
-    world.ask(1, Client::None, acquire("a", 0));
+    world.ask(1, RetryIdentity::None, acquire("a", 0));
     let waiters = ask_at_once(&mut world, (0..1000).map(|_| acquire("a", 60_000)));
     world.run(MS);
     assert_eq!(world.nodes[&1].pending.waiters(), 1000);
@@ -260,8 +270,8 @@ fn many_waiters_that_leave_are_reported_some_at_a_time() {
 fn the_leader_pauses_between_the_entries_of_a_backlog() {
     let mut world = started(1);
     let lease = |nth| {
-        let parts = Parts::one(Key::from_path(&format!("{nth}")).unwrap(), Mode::Exclusive);
-        Ask::Acquire(Acquire::of(parts, Life::Lease { ttl_ms: 1000 }))
+        let parts = LockSet::one(Key::from_path(&format!("{nth}")).unwrap(), Mode::Exclusive);
+        ClientRequest::Acquire(Acquire::of(parts, Lifetime::Lease { ttl_ms: 1000 }))
     };
     let (batch, entries) = (limits::keys_before(0), 2);
     let all = entries * batch + 1;

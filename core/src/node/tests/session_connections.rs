@@ -11,7 +11,7 @@ const TTL_MS: u64 = 60_000;
 fn connected() -> (World, SessionId) {
     let mut world = World::new(3);
     world.run(MS * 100);
-    let tag = world.ask(2, Client::None, open());
+    let tag = world.ask(2, RetryIdentity::None, open());
     world.run(MS * 100);
     let Answer::SessionOpened { session, .. } = *world.answer(tag) else {
         panic!("it opens")
@@ -19,8 +19,8 @@ fn connected() -> (World, SessionId) {
     (world, session)
 }
 
-fn open() -> Ask {
-    Ask::OpenSession {
+fn open() -> ClientRequest {
+    ClientRequest::OpenSession {
         ttl_ms: TTL_MS,
         identifier: Bytes::new(),
         threads: true,
@@ -33,7 +33,7 @@ fn open() -> Ask {
 fn a_session_whose_client_hung_up_before_it_opened_ends_soon() {
     let mut world = World::new(3);
     world.run(MS * 100);
-    let (tag, input) = world.request(Client::None, open());
+    let (tag, input) = world.request(RetryIdentity::None, open());
     world.step(2, input);
     world.step(2, gone(tag));
     world.step(2, Input::Closed { conn: tag.conn });
@@ -46,7 +46,7 @@ fn a_session_whose_client_hung_up_before_it_opened_ends_soon() {
 /// Keeps the session alive by a connection to a server. Returns the input for the end of the
 /// request.
 fn keep_alive(world: &mut World, node: u64, conn: u64, session: SessionId) -> Input {
-    let (tag, mut input) = world.request(Client::None, Ask::KeepAlive { session });
+    let (tag, mut input) = world.request(RetryIdentity::None, ClientRequest::KeepAlive { session });
     if let Input::Request { tag, .. } = &mut input {
         tag.conn = conn;
     }
@@ -112,7 +112,11 @@ fn a_reconnected_client_counts_as_connected_before_the_log_says_so() {
 #[test]
 fn what_lives_by_no_connection_is_forgotten_while_it_stands() {
     let (mut world, session) = connected();
-    world.ask(3, Client::None, Ask::CloseSession { session });
+    world.ask(
+        3,
+        RetryIdentity::None,
+        ClientRequest::CloseSession { session },
+    );
     let strange = SessionId::new(7);
     for gone in [session, strange] {
         keep_alive(&mut world, 2, 1, gone);
@@ -125,7 +129,11 @@ fn what_lives_by_no_connection_is_forgotten_while_it_stands() {
 #[test]
 fn a_server_keeps_nothing_for_a_closed_session() {
     let (mut world, session) = connected();
-    world.ask(2, Client::None, Ask::CloseSession { session });
+    world.ask(
+        2,
+        RetryIdentity::None,
+        ClientRequest::CloseSession { session },
+    );
     world.run(MS * 100);
     let applied = world.nodes[&2].view().applied;
     world.step(2, Input::Closed { conn: 1 });
@@ -136,9 +144,9 @@ fn a_server_keeps_nothing_for_a_closed_session() {
 
 /// Connection 1 of the second server has many of these requests, and ends. Returns the most commands that
 /// the server has for the log at once.
-fn most_reports(world: &mut World, ask: &Ask) -> usize {
+fn most_reports(world: &mut World, ask: &ClientRequest) -> usize {
     let (tags, inputs): (Vec<Tag>, Vec<Input>) = (0..3 * OPEN_MAX)
-        .map(|_| world.request(Client::None, ask.clone()))
+        .map(|_| world.request(RetryIdentity::None, ask.clone()))
         .unzip();
     world.gathered.extend(inputs);
     world.step(2, Input::Flush);
@@ -162,7 +170,7 @@ fn the_sessions_of_a_connection_are_reported_some_at_a_time() {
 fn the_waits_of_a_connection_are_reported_some_at_a_time() {
     let mut world = World::new(3);
     world.run(MS * 100);
-    world.ask(1, Client::None, acquire("a", 0));
+    world.ask(1, RetryIdentity::None, acquire("a", 0));
     assert_eq!(most_reports(&mut world, &acquire("a", TTL_MS)), OPEN_MAX);
     world.run(MS * 20);
     assert_eq!(world.nodes[&1].machine.tickets_len(), 0);
@@ -172,11 +180,11 @@ fn the_waits_of_a_connection_are_reported_some_at_a_time() {
 fn the_commands_of_other_callers_hold_back_no_report() {
     let mut world = World::new(3);
     world.run(MS * 100);
-    world.ask(1, Client::None, acquire("a", 0));
-    let waits = world.ask(2, Client::None, acquire("a", TTL_MS));
+    world.ask(1, RetryIdentity::None, acquire("a", 0));
+    let waits = world.ask(2, RetryIdentity::None, acquire("a", TTL_MS));
     world.run(MS * 20);
     for _ in 0..OPEN_MAX {
-        let (_, input) = world.request(Client::None, acquire("b", 0));
+        let (_, input) = world.request(RetryIdentity::None, acquire("b", 0));
         world.gathered.push_back(input);
     }
     world.step(2, gone(waits));

@@ -20,7 +20,11 @@ fn slowed(slow: &[u64], sync_ms: u32) -> World {
 fn claim_in_pairs(world: &mut World, sync_ms: u32) {
     for pair in 0..4 {
         let tags = ["a", "b"].map(|name| {
-            let tag = world.ask(2, Client::None, acquire(&alloc::format!("{name}{pair}"), 0));
+            let tag = world.ask(
+                2,
+                RetryIdentity::None,
+                acquire(&alloc::format!("{name}{pair}"), 0),
+            );
             world.run(MS * 5);
             tag
         });
@@ -82,7 +86,7 @@ fn a_leader_does_not_wait_for_its_own_disk_if_a_faster_one_could_lead() {
     let mut world = slowed(&[1], 3_600_000);
     world.nodes.remove(&3);
     world.is_lost = |_, message| matches!(message, Message::TakeOver { .. });
-    world.ask(1, Client::None, acquire("a", 0));
+    world.ask(1, RetryIdentity::None, acquire("a", 0));
     world.run(limits::COMMIT_STALL + MS * 100);
     assert!(world.leaders().is_empty());
 }
@@ -104,7 +108,7 @@ fn an_election_waits_for_two_promises_of_a_disk() {
 fn a_leader_does_not_wait_for_ever_for_a_disk_of_its_majority() {
     let mut world = slowed(&[2], 3_600_000);
     world.nodes.remove(&3);
-    world.ask(1, Client::None, acquire("a", 0));
+    world.ask(1, RetryIdentity::None, acquire("a", 0));
     world.run(limits::DISK_PATIENCE - MS * 100);
     assert_eq!(world.leader(), 1);
     world.run(MS * 200);
@@ -116,14 +120,14 @@ fn a_leader_does_not_wait_for_ever_for_a_disk_of_its_majority() {
 #[test]
 fn a_leader_steps_aside_if_and_only_if_its_read_of_old_entries_hangs() {
     for (hung_reads, leader) in [(None, 1), (Some(1), 2)] {
-        let mut limits = Limits::default();
+        let mut limits = NodeLimits::default();
         limits.window.slots_max = 8;
         let mut world = World::limited(3, None, limits);
         world.run(MS * 1_000);
         world.stretch(MS * 10);
         let load = |world: &mut World, ms: u32| {
             for _ in 0..ms / 10 {
-                world.ask(2, Client::None, acquire("a", 0));
+                world.ask(2, RetryIdentity::None, acquire("a", 0));
                 world.run(MS * 10);
             }
         };

@@ -9,7 +9,7 @@ type InFlight = (u64, u64, Boot, Message);
 
 /// Records on their way to a disk, one group at a time.
 #[derive(Debug)]
-struct Storing {
+struct PendingWrites {
     done_at: HostTime,
     through: RecordNo,
     /// The last record for the next group.
@@ -18,17 +18,17 @@ struct Storing {
 
 /// How long disks and links take, and what is on its way.
 #[derive(Debug, Default)]
-pub(super) struct Slowness {
+pub(super) struct Latencies {
     /// How long a sync takes on each slow disk.
     syncs: BTreeMap<u64, Duration>,
     promising: BTreeMap<u64, (HostTime, Ballot, Option<Membership>)>,
-    storing: BTreeMap<u64, Storing>,
+    storing: BTreeMap<u64, PendingWrites>,
     /// How long a message takes from one server to another.
     one_way: Duration,
     travelling: VecDeque<(HostTime, InFlight)>,
 }
 
-impl Slowness {
+impl Latencies {
     /// The next message that has arrived by now.
     pub(super) fn next_message(
         &mut self,
@@ -70,7 +70,7 @@ impl Slowness {
         }
         let sync = self.syncs.get(&node);
         if let Some(sync) = sync {
-            let storing = Storing {
+            let storing = PendingWrites {
                 done_at: now.plus(*sync),
                 through,
                 next: None,
@@ -119,7 +119,7 @@ impl World {
         }
         let storing = &mut self.slowness.storing;
         let done = storing.extract_if(.., |_, storing| storing.done_at <= now);
-        for (node, Storing { through, next, .. }) in done.collect::<Vec<_>>() {
+        for (node, PendingWrites { through, next, .. }) in done.collect::<Vec<_>>() {
             if let Some(next) = next {
                 self.slowness.store(node, now, next);
             }

@@ -3,7 +3,7 @@
 use super::*;
 use crate::base::ids::RequestId;
 use crate::machine;
-use crate::machine::snapshot::Restore;
+use crate::machine::snapshot::SnapshotRestorer;
 use crate::node::input::Proof;
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
@@ -42,7 +42,7 @@ impl Disk {
             Output::SnapshotDone { id, chunks, keep } => {
                 self.pinned = keep;
                 assert_eq!(self.building.len(), chunks as usize);
-                let durable = match self.reading.take().map(Restore::finish) {
+                let durable = match self.reading.take().map(SnapshotRestorer::finish) {
                     Some(Ok(machine)) if !self.is_bad => {
                         let machine = Box::new(machine);
                         Input::SnapshotRestored { id, machine }
@@ -75,17 +75,21 @@ impl Disk {
         }
     }
 
-    pub(super) fn restored(&self, limits: machine::Limits, config: &Config) -> Option<Restored> {
+    pub(super) fn restored(
+        &self,
+        limits: machine::Limits,
+        config: &Config,
+    ) -> Option<RestoredSnapshot> {
         let membership = self.membership.as_ref();
-        let form = Form::of(membership.unwrap_or(config.membership()), config.me());
+        let form = StateScope::of(membership.unwrap_or(config.membership()), config.me());
         let mut newest_first = self.snapshots.iter().rev();
         let (id, chunks) = newest_first.next()?;
         let older = newest_first.next();
-        let mut restore = Restore::new(*id, limits, Seed::new(1)).in_form(form);
+        let mut restore = SnapshotRestorer::new(*id, limits, Seed::new(1)).in_form(form);
         for chunk in chunks {
             restore.chunk(chunk).unwrap();
         }
-        Some(Restored {
+        Some(RestoredSnapshot {
             id: *id,
             chunks: chunks.len() as u32,
             machine: restore.finish().unwrap(),
@@ -95,20 +99,20 @@ impl Disk {
 }
 
 /// Three servers that make a snapshot every few entries, and keep no entries in memory.
-pub(super) fn forgetful(budget: Budget) -> World {
-    let limits = Limits {
+pub(super) fn forgetful(budget: CatchUpBudget) -> World {
+    let limits = NodeLimits {
         machine: machine::Limits {
             snapshot_bytes: 1000,
             snapshot_entry_bytes_min: 0,
             snapshot_chunk_bytes: 1 << 10,
             ..machine::Limits::default()
         },
-        window: Window {
+        window: LogWindow {
             slots_max: 2,
-            ..Window::default()
+            ..LogWindow::default()
         },
         budget,
-        ..Limits::default()
+        ..NodeLimits::default()
     };
     let mut world = World::limited(3, None, limits);
     world.run(MS * 500);
@@ -119,7 +123,7 @@ pub(super) fn forgetful(budget: Budget) -> World {
 pub(super) fn work(world: &mut World, node: u64, from: u64, count: u64) {
     for number in from..from + count {
         let path = alloc::format!("work/{number}");
-        world.ask(node, Client::None, acquire(&path, 0));
+        world.ask(node, RetryIdentity::None, acquire(&path, 0));
         world.run(MS * 3);
     }
 }
@@ -134,7 +138,7 @@ pub(super) fn applied(world: &World, node: u64) -> (Slot, u64) {
     (machine.applied(), machine.state_hash())
 }
 
-pub(super) fn release_of(world: &World, tag: Tag) -> Ask {
+pub(super) fn release_of(world: &World, tag: Tag) -> ClientRequest {
     let Some(Reply::Decided {
         answer: Answer::Granted(grant),
         token: Some(token),
@@ -143,7 +147,7 @@ pub(super) fn release_of(world: &World, tag: Tag) -> Ask {
     else {
         panic!("it was granted");
     };
-    Ask::release(Proof {
+    ClientRequest::release(Proof {
         key: grant.key().clone(),
         fence: grant.fence,
         session: None,
@@ -161,7 +165,7 @@ fn installs(world: &World, node: u64) -> usize {
 
 #[test]
 fn a_cold_follower_catches_up_while_the_load_goes_on() {
-    let mut world = forgetful(Budget::default());
+    let mut world = forgetful(CatchUpBudget::default());
     let (leader, cold) = (world.leader(), follower(&world));
     world.isolate(cold);
     work(&mut world, leader, 0, 80);
@@ -180,7 +184,7 @@ fn a_cold_follower_catches_up_while_the_load_goes_on() {
 /// would start again and again.
 #[test]
 fn a_learner_gets_done_though_snapshots_come_faster_than_it_fetches() {
-    let budget = Budget {
+    let budget = CatchUpBudget {
         bytes_per_second: 40_000,
         bytes_max: 1,
     };
@@ -212,7 +216,7 @@ fn a_learner_gets_done_though_snapshots_come_faster_than_it_fetches() {
 
 #[test]
 fn what_laggards_get_is_bounded_by_time() {
-    let budget = Budget {
+    let budget = CatchUpBudget {
         bytes_per_second: 50_000,
         bytes_max: 1,
     };
@@ -249,13 +253,13 @@ fn a_source_of_a_snapshot_keeps_to_its_budget_beside_live_requests() {
 fn a_source_of_entries_keeps_to_its_budget_beside_live_requests() {
     // The leader repeats entries in its memory as accepts. Only followers that lag further read the
     // log.
-    let limits = Limits {
-        window: Window {
+    let limits = NodeLimits {
+        window: LogWindow {
             slots_max: 2,
-            ..Window::default()
+            ..LogWindow::default()
         },
         budget: TIGHT,
-        ..Limits::default()
+        ..NodeLimits::default()
     };
     let mut world = World::limited(3, None, limits);
     world.run(MS * 500);
@@ -264,7 +268,7 @@ fn a_source_of_entries_keeps_to_its_budget_beside_live_requests() {
     is_within(&world, cold, TIGHT);
 }
 
-const TIGHT: Budget = Budget {
+const TIGHT: CatchUpBudget = CatchUpBudget {
     bytes_per_second: 40_000,
     bytes_max: 3_000,
 };
@@ -279,7 +283,7 @@ fn catch_up_under_load(world: &mut World) -> u64 {
     for number in 1_000.. {
         assert!(number < 1_400, "it gets done under load");
         let path = alloc::format!("live/{number}");
-        let tag = world.ask(leader, Client::None, acquire(&path, 0));
+        let tag = world.ask(leader, RetryIdentity::None, acquire(&path, 0));
         assert!(matches!(world.answer(tag), Answer::Granted(_)), "at once");
         world.run(MS * 5);
         if applied(world, cold) == applied(world, leader) {
@@ -291,7 +295,7 @@ fn catch_up_under_load(world: &mut World) -> u64 {
 
 /// Asserts that no source sent more in any interval than its bucket held and regained, plus one
 /// part, which may exceed the budget.
-fn is_within(world: &World, cold: u64, budget: Budget) {
+fn is_within(world: &World, cold: u64, budget: CatchUpBudget) {
     let rate = budget.bytes_per_second as f64;
     for source in 1..=3 {
         let by_it = |given: &&(u64, u64, HostTime, usize)| given.0 == source && given.1 == cold;
@@ -311,7 +315,7 @@ fn is_within(world: &World, cold: u64, budget: Budget) {
 
 #[test]
 fn a_restart_goes_on_from_the_newest_snapshot() {
-    let mut world = forgetful(Budget::default());
+    let mut world = forgetful(CatchUpBudget::default());
     let leader = world.leader();
     work(&mut world, leader, 0, 60);
     let before = applied(&world, leader);
@@ -330,7 +334,7 @@ fn a_restart_goes_on_from_the_newest_snapshot() {
 /// The log below the snapshot is gone.
 #[test]
 fn a_snapshot_remembers_the_latest_leader_start() {
-    let mut world = forgetful(Budget::default());
+    let mut world = forgetful(CatchUpBudget::default());
     let leader = world.leader();
     work(&mut world, leader, 0, 60);
     for node in 1..=3 {
@@ -352,11 +356,11 @@ fn a_snapshot_remembers_the_latest_leader_start() {
 
 #[test]
 fn callers_whose_answers_were_skipped_hear_that_it_is_unknown() {
-    let mut world = forgetful(Budget::default());
+    let mut world = forgetful(CatchUpBudget::default());
     let (leader, cold) = (world.leader(), follower(&world));
-    let held = world.ask(leader, Client::None, acquire("held", 0));
+    let held = world.ask(leader, RetryIdentity::None, acquire("held", 0));
     world.run(MS * 20);
-    let named = Client::Key(RequestId::new(7));
+    let named = RetryIdentity::Key(RequestId::new(7));
     let waits = world.ask(cold, named, acquire("held", 60_000));
     world.run(MS * 50);
     assert!(matches!(world.answer(waits), Answer::Queued { .. }));
@@ -364,11 +368,11 @@ fn callers_whose_answers_were_skipped_hear_that_it_is_unknown() {
     // The request is still sent, but the answer does not arrive.
     let others = (1..=3).filter(|node| *node != cold);
     world.cut = others.map(|node| (node, cold)).collect();
-    let asked = world.ask(cold, Client::None, acquire("asked", 0));
+    let asked = world.ask(cold, RetryIdentity::None, acquire("asked", 0));
     world.run(MS * 20);
     assert_eq!(world.reply(asked), None);
     let release = release_of(&world, held);
-    world.ask(leader, Client::None, release);
+    world.ask(leader, RetryIdentity::None, release);
     work(&mut world, leader, 0, 80);
 
     world.cut.clear();
@@ -383,7 +387,7 @@ fn callers_whose_answers_were_skipped_hear_that_it_is_unknown() {
 
 #[test]
 fn entries_that_an_install_skipped_are_sent_to_no_peer() {
-    let mut world = forgetful(Budget::default());
+    let mut world = forgetful(CatchUpBudget::default());
     let (leader, cold) = (world.leader(), follower(&world));
     world.isolate(cold);
     work(&mut world, leader, 0, 80);
@@ -428,7 +432,7 @@ fn entries_that_an_install_skipped_are_sent_to_no_peer() {
 
 #[test]
 fn a_snapshot_that_is_not_its_name_is_refused() {
-    let mut world = forgetful(Budget::default());
+    let mut world = forgetful(CatchUpBudget::default());
     let (leader, cold) = (world.leader(), follower(&world));
     world.isolate(cold);
     work(&mut world, leader, 0, 80);
@@ -458,7 +462,7 @@ fn a_snapshot_that_is_not_its_name_is_refused() {
 /// the newest must be complete.
 #[test]
 fn a_snapshot_that_is_lost_is_not_offered_again_and_another_one_is_made() {
-    let mut world = forgetful(Budget::default());
+    let mut world = forgetful(CatchUpBudget::default());
     let (leader, cold) = (world.leader(), follower(&world));
     world.isolate(cold);
     work(&mut world, leader, 0, 80);
@@ -482,7 +486,7 @@ fn a_snapshot_that_is_lost_is_not_offered_again_and_another_one_is_made() {
 
 #[test]
 fn after_a_restart_the_older_snapshot_is_given_too() {
-    let mut world = forgetful(Budget::default());
+    let mut world = forgetful(CatchUpBudget::default());
     let (leader, peer) = (world.leader(), follower(&world));
     work(&mut world, leader, 0, 60);
     let disk = &world.disks[&leader];

@@ -4,10 +4,10 @@ use super::*;
 
 const TTL: u64 = 1000;
 
-fn leased(path: &str) -> Ask {
+fn leased(path: &str) -> ClientRequest {
     match acquire(path, 0) {
-        Ask::Acquire(claim) => Ask::Acquire(Acquire {
-            life: Life::Lease { ttl_ms: TTL },
+        ClientRequest::Acquire(claim) => ClientRequest::Acquire(Acquire {
+            life: Lifetime::Lease { ttl_ms: TTL },
             ..claim
         }),
         other => other,
@@ -36,21 +36,21 @@ fn leads_again(world: &mut World) {
 /// Server 2 grants a lease, and server 1 leads again. Asserts that the lease does not end before
 /// its holder must stop.
 fn lease_outlives(world: &mut World, returns: impl Fn(&mut World)) {
-    let granted = world.ask(2, Client::None, leased("a"));
+    let granted = world.ask(2, RetryIdentity::None, leased("a"));
     let asked_at = world.now;
     world.run(MS);
     assert!(matches!(world.answer(granted), Answer::Granted(_)));
 
     returns(world);
     world.run(MS * (TTL as u32 - 5) - world.now.since(asked_at));
-    let other = world.ask(1, Client::None, leased("a"));
+    let other = world.ask(1, RetryIdentity::None, leased("a"));
     world.run(MS);
     assert!(
         matches!(world.answer(other), Answer::Refused(_)),
         "its holder still believes"
     );
     world.run(MS * 400);
-    let other = world.ask(1, Client::None, leased("a"));
+    let other = world.ask(1, RetryIdentity::None, leased("a"));
     world.run(MS);
     assert!(matches!(world.answer(other), Answer::Granted(_)));
 }
@@ -75,7 +75,7 @@ fn two_seconds_ahead_alone() -> World {
     world.run(MS * 2000);
     world.isolate(1);
     for path in ["p", "q", "r", "s", "t", "u", "v", "w"] {
-        world.ask(1, Client::None, leased(path));
+        world.ask(1, RetryIdentity::None, leased(path));
         world.run(MS * 5);
     }
     for node in [2, 3] {

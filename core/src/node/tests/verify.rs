@@ -30,7 +30,11 @@ fn granted(world: &World, tag: Tag) -> (Grant, Token) {
 
 /// The answer of the second server.
 fn ask(world: &mut World, verify: Verify) -> Reply {
-    let tag = world.ask(2, Client::None, Ask::Read(Query::Verify(verify)));
+    let tag = world.ask(
+        2,
+        RetryIdentity::None,
+        ClientRequest::Read(Query::Verify(verify)),
+    );
     world.run(MS * 100);
     world.reply(tag).cloned().expect("it is answered")
 }
@@ -43,16 +47,19 @@ fn verdict(world: &mut World, verify: Verify) -> Verdict {
 }
 
 /// One claim on two locks, after another claim.
-fn claim(world: &mut World, client: Client, life: Life) -> (Grant, Token) {
+fn claim(world: &mut World, client: RetryIdentity, life: Lifetime) -> (Grant, Token) {
     let part = |name| Part {
         key: path(name),
         mode: Mode::Exclusive,
     };
     let acquire = Acquire {
         holder: Bytes::from_static(b"ann"),
-        ..Acquire::of(Parts::new(alloc::vec![part("b"), part("a")]).unwrap(), life)
+        ..Acquire::of(
+            LockSet::new(alloc::vec![part("b"), part("a")]).unwrap(),
+            life,
+        )
     };
-    let tag = world.ask(1, client, Ask::Acquire(acquire));
+    let tag = world.ask(1, client, ClientRequest::Acquire(acquire));
     world.run(MS * 10);
     granted(world, tag)
 }
@@ -61,7 +68,7 @@ fn claim(world: &mut World, client: Client, life: Life) -> (Grant, Token) {
 fn a_fence_or_a_token_tells_whether_a_grant_holds_any_of_its_locks() {
     let mut world = cluster();
     let before = world.nodes[&1].view().accepted;
-    let (grant, token) = claim(&mut world, Client::None, Life::Static);
+    let (grant, token) = claim(&mut world, RetryIdentity::None, Lifetime::Static);
     let accepted = world.nodes[&1].view().accepted;
     assert!(accepted > before, "the claim is in the log");
     for name in ["a", "b"] {
@@ -95,7 +102,7 @@ fn a_fence_or_a_token_tells_whether_a_grant_holds_any_of_its_locks() {
 #[test]
 fn a_wrong_token_is_refused() {
     let mut world = cluster();
-    let (grant, token) = claim(&mut world, Client::None, Life::Static);
+    let (grant, token) = claim(&mut world, RetryIdentity::None, Lifetime::Static);
     let mut wrong = token;
     wrong.0[0] ^= 1;
     let (fence, none) = (grant.fence, Fence::new(grant.fence.get() + 1));
@@ -118,23 +125,23 @@ fn a_wrong_token_is_refused() {
 #[test]
 fn a_sessions_token_is_right_without_its_session() {
     let mut world = cluster();
-    let open = Ask::OpenSession {
+    let open = ClientRequest::OpenSession {
         ttl_ms: 10_000,
         identifier: Bytes::new(),
         threads: false,
         grace_ms: None,
     };
-    let tag = world.ask(1, Client::None, open);
+    let tag = world.ask(1, RetryIdentity::None, open);
     world.run(MS * 10);
     let Answer::SessionOpened { session, .. } = world.answer(tag).clone() else {
         panic!("no session");
     };
-    let client = Client::Session {
+    let client = RetryIdentity::Session {
         id: session,
         seq: RequestSeq::new(1),
         done_through: RequestSeq::new(0),
     };
-    let (grant, token) = claim(&mut world, client, Life::Session);
+    let (grant, token) = claim(&mut world, client, Lifetime::Session);
     let by_token = |session: Option<SessionId>| Verify {
         token: Some(token),
         session,
@@ -150,9 +157,13 @@ fn a_sessions_token_is_right_without_its_session() {
 #[test]
 fn the_token_of_an_ended_grant_verifies_as_not_held() {
     let mut world = cluster();
-    let (grant, token) = claim(&mut world, Client::None, Life::Static);
+    let (grant, token) = claim(&mut world, RetryIdentity::None, Lifetime::Static);
     let proof = Proof::of(&grant, token);
-    let tag = world.ask(3, Client::None, Ask::release(proof.clone()));
+    let tag = world.ask(
+        3,
+        RetryIdentity::None,
+        ClientRequest::release(proof.clone()),
+    );
     world.run(MS * 10);
     assert!(matches!(world.answer(tag), Answer::Released { .. }));
     for (key, session) in [("a", None), ("b", None), ("a", Some(SessionId::new(7)))] {

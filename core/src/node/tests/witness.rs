@@ -16,20 +16,20 @@ fn role(world: &mut World, node: u64, role: Role) {
 
 /// Three servers that keep no entries in memory. One of them does not lead, and only votes.
 fn arbited() -> (World, u64) {
-    let mut world = forgetful(Budget::default());
+    let mut world = forgetful(CatchUpBudget::default());
     let arbiter = follower(&world);
     role(&mut world, arbiter, Role::QuorumOnly);
-    assert_eq!(world.nodes[&arbiter].machine.form(), Form::Witness);
+    assert_eq!(world.nodes[&arbiter].machine.form(), StateScope::Witness);
     (world, arbiter)
 }
 
 /// Its clients do not wait any more, and may ask another server.
 #[test]
 fn clients_that_wait_at_a_server_that_becomes_one_are_not_cancelled() {
-    let mut world = forgetful(Budget::default());
+    let mut world = forgetful(CatchUpBudget::default());
     let (leader, arbiter) = (world.leader(), follower(&world));
     hold(&mut world, leader, "a");
-    let waits = world.ask(arbiter, Client::None, acquire("a", 600_000));
+    let waits = world.ask(arbiter, RetryIdentity::None, acquire("a", 600_000));
     world.run(MS * 50);
     role(&mut world, arbiter, Role::QuorumOnly);
     let unknown = Reply::Failed(Failure::Unknown);
@@ -52,17 +52,21 @@ fn it_has_no_locks_and_refuses_clients_but_not_operators() {
     let refused = Reply::Failed(Failure::NotReady(NotReady::OnlyVotes));
     for ask in [
         acquire("a", 0),
-        Ask::Read(Query::Inspect {
+        ClientRequest::Read(Query::Inspect {
             key: Key::from_path("a").unwrap(),
         }),
-        Ask::Stale(Query::Inspect {
+        ClientRequest::Stale(Query::Inspect {
             key: Key::from_path("a").unwrap(),
         }),
     ] {
-        let tag = world.ask(arbiter, Client::None, ask);
+        let tag = world.ask(arbiter, RetryIdentity::None, ask);
         assert_eq!(world.reply(tag), Some(&refused));
     }
-    let tag = world.ask(arbiter, Client::None, Ask::Read(Query::Config));
+    let tag = world.ask(
+        arbiter,
+        RetryIdentity::None,
+        ClientRequest::Read(Query::Config),
+    );
     world.run(MS * 100);
     assert!(matches!(world.reply(tag), Some(Reply::Config { .. })));
     let policy = Change::Policy(Policy {
@@ -141,7 +145,7 @@ fn a_promoted_one_has_all_locks_and_may_lead() {
     world.run(Duration::from_secs(3));
     role(&mut world, arbiter, Role::Voter);
     assert_eq!(world.reopened, [arbiter, arbiter]);
-    assert_eq!(world.nodes[&arbiter].machine.form(), Form::Full);
+    assert_eq!(world.nodes[&arbiter].machine.form(), StateScope::Full);
     assert_eq!(applied(&world, arbiter), applied(&world, world.leader()));
     let leader = world.leader();
     world.step(
@@ -157,7 +161,7 @@ fn a_promoted_one_has_all_locks_and_may_lead() {
 
 #[test]
 fn a_leader_that_is_to_vote_only_lets_another_one_lead() {
-    let mut world = forgetful(Budget::default());
+    let mut world = forgetful(CatchUpBudget::default());
     let leader = world.leader();
     hold(&mut world, leader, "a");
     role(&mut world, leader, Role::QuorumOnly);
@@ -205,7 +209,8 @@ fn a_removed_witness_leaves_without_fetching_the_locks() {
     make(&mut world, leader, Change::Remove { node });
     world.run(A_WHILE * 2);
     assert_eq!(world.reopened, [arbiter], "it needs no locks to leave");
-    let halted =
-        |(node, why): &(u64, Halt)| *node == arbiter && matches!(why, Halt::Removed { .. });
+    let halted = |(node, why): &(u64, HaltReason)| {
+        *node == arbiter && matches!(why, HaltReason::Removed { .. })
+    };
     assert!(world.halts.iter().any(halted));
 }

@@ -6,7 +6,7 @@ use crate::base::limits::{
 };
 use crate::protocol::key::{Key, KeyKind, LIMITS_NAME, check_name};
 use crate::protocol::limit_group::Group;
-use crate::protocol::worker_request::Take;
+use crate::protocol::worker_request::WorkerRequest;
 
 const MANAGED: &str = "only servers take the counter of a limit, or a channel of a queue";
 
@@ -34,7 +34,7 @@ impl Acquire {
             KeyKind::Workers if self.parts.count() > 1 || part.mode != Mode::Exclusive => {
                 Err("a claim for an item is exclusive, and names no other lock")
             }
-            KeyKind::Workers => Take::check(&part.key),
+            KeyKind::Workers => WorkerRequest::check(&part.key),
             KeyKind::Plain | KeyKind::Channel | KeyKind::Counter => Err(MANAGED),
         }
     }

@@ -4,7 +4,7 @@ use crate::base::ids::{RequestId, RequestSeq, SessionId};
 
 /// How the log recognizes a retry of a request.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Client {
+pub enum RetryIdentity {
     /// Not at all. The request is tied to its connection.
     None,
     /// By a key that the client chose.
@@ -20,7 +20,7 @@ pub enum Client {
     },
 }
 
-impl Client {
+impl RetryIdentity {
     /// The session that numbers the request, if any.
     pub const fn session(&self) -> Option<SessionId> {
         match self {

@@ -156,7 +156,7 @@ pub(super) fn check(bytes: &[u8]) -> Result<(), KeyError> {
     if bytes.len() > KEY_BYTES_MAX {
         return Err(KeyError::TooLong { len: bytes.len() });
     }
-    let mut reader = Reader { bytes, at: 0 };
+    let mut reader = PairReader { bytes, at: 0 };
     let mut before = None;
     let mut count = 0;
     while reader.at < bytes.len() {
@@ -203,7 +203,7 @@ pub(super) fn pairs(bytes: &[u8]) -> Vec<(String, Value)> {
         .collect()
 }
 
-struct Reader<'a> {
+struct PairReader<'a> {
     bytes: &'a [u8],
     at: usize,
 }
@@ -219,7 +219,7 @@ pub(crate) fn tag_of(name: &str) -> Option<u8> {
     u8::try_from(at + 1).ok()
 }
 
-impl<'a> Reader<'a> {
+impl<'a> PairReader<'a> {
     fn pair(&mut self) -> Result<RawPair<'a>, KeyError> {
         let start = self.at;
         let name = self.escaped(true)?;

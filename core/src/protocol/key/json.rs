@@ -5,7 +5,7 @@
 //! keep the digits of a number.
 
 use super::text::bytes_of;
-use super::{KeyError, Reader, Value};
+use super::{KeyError, KeyTextReader, Value};
 use crate::base::values::{keyword, number};
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -18,7 +18,7 @@ const WILLOW_TYPES: [&str; 13] = [
 ];
 
 /// A JSON value that is neither an object nor a list.
-enum Scalar {
+enum JsonScalar {
     String(String),
     /// A number or a boolean, as it was written.
     Literal(String),
@@ -32,16 +32,16 @@ impl Value {
     ///
     /// The text is not such a value.
     pub fn from_json(json: &str) -> Result<Option<Self>, KeyError> {
-        let mut reader = Reader::new(json);
+        let mut reader = KeyTextReader::new(json);
         let value = reader.json_value()?;
         reader.end().map(|()| value)
     }
 }
 
 /// If the text is a rule check of Willow, `{"KeyValues": {…}}`, a reader for the pairs in it.
-pub(super) fn rule_check(text: &str) -> Option<Reader<'_>> {
+pub(super) fn rule_check(text: &str) -> Option<KeyTextReader<'_>> {
     let inside = text.trim_end().strip_suffix('}')?.trim_end();
-    let mut reader = Reader::new(inside.strip_suffix(',').unwrap_or(inside));
+    let mut reader = KeyTextReader::new(inside.strip_suffix(',').unwrap_or(inside));
     reader.json_first_name().filter(|it| it == "KeyValues")?;
     // A pair may have this name too. Its members are not objects.
     let mut ahead = reader.clone();
@@ -52,10 +52,10 @@ pub(super) fn rule_check(text: &str) -> Option<Reader<'_>> {
 
 /// The value of an object with these members, which are sorted by name. An error says what was
 /// expected.
-fn of_members(members: &[(&str, &Scalar)]) -> Result<Option<Value>, &'static str> {
-    use Scalar::{Literal, Null};
+fn of_members(members: &[(&str, &JsonScalar)]) -> Result<Option<Value>, &'static str> {
+    use JsonScalar::{Literal, Null};
     match members {
-        [("type", Scalar::String(kind)), ("value", value)] => typed(kind, value).map(Some),
+        [("type", JsonScalar::String(kind)), ("value", value)] => typed(kind, value).map(Some),
         [("Type", Literal(kind))] | [("Data", Null), ("Type", Literal(kind))] if kind == "1024" => {
             Ok(None)
         }
@@ -73,11 +73,11 @@ fn of_members(members: &[(&str, &Scalar)]) -> Result<Option<Value>, &'static str
 }
 
 /// A number may be a string of digits, since many JSON libraries have no 64-bit numbers.
-fn typed(kind: &str, value: &Scalar) -> Result<Value, &'static str> {
+fn typed(kind: &str, value: &JsonScalar) -> Result<Value, &'static str> {
     let (text, string) = match value {
-        Scalar::String(text) => (text, Some(text)),
-        Scalar::Literal(text) => (text, None),
-        Scalar::Null => return Err("a value that is not null"),
+        JsonScalar::String(text) => (text, Some(text)),
+        JsonScalar::Literal(text) => (text, None),
+        JsonScalar::Null => return Err("a value that is not null"),
     };
     let number = match &*keyword(kind) {
         "u8" => number(text).map(Value::U8),
@@ -100,7 +100,7 @@ fn typed(kind: &str, value: &Scalar) -> Result<Value, &'static str> {
     number.ok_or("a number that fits its type")
 }
 
-impl Reader<'_> {
+impl KeyTextReader<'_> {
     /// Takes the beginning of an object, up to the colon of its first member.
     fn json_first_name(&mut self) -> Option<String> {
         self.skip("\u{feff}");
@@ -127,8 +127,8 @@ impl Reader<'_> {
         let start = self.clone();
         if !self.skip("{") {
             return Ok(match self.json_scalar()? {
-                Scalar::String(text) | Scalar::Literal(text) => Some(Value::String(text)),
-                Scalar::Null => None,
+                JsonScalar::String(text) | JsonScalar::Literal(text) => Some(Value::String(text)),
+                JsonScalar::Null => None,
             });
         }
         let members = self.json_members()?;
@@ -138,7 +138,7 @@ impl Reader<'_> {
     }
 
     /// Takes the rest of an object whose members are scalars.
-    fn json_members(&mut self) -> Result<Vec<(String, Scalar)>, KeyError> {
+    fn json_members(&mut self) -> Result<Vec<(String, JsonScalar)>, KeyError> {
         let mut members = Vec::new();
         self.spaces();
         while !self.skip("}") {
@@ -153,17 +153,17 @@ impl Reader<'_> {
         Ok(members)
     }
 
-    fn json_scalar(&mut self) -> Result<Scalar, KeyError> {
+    fn json_scalar(&mut self) -> Result<JsonScalar, KeyError> {
         self.spaces();
         if self.rest().starts_with('"') {
-            return self.json_string().map(Scalar::String);
+            return self.json_string().map(JsonScalar::String);
         }
         let wrong = self.wrong(VALUE);
         let is_literal = |letter: char| letter.is_ascii_alphanumeric() || "+-.".contains(letter);
         match self.word(is_literal, VALUE)? {
-            "null" => Ok(Scalar::Null),
+            "null" => Ok(JsonScalar::Null),
             word if word == "true" || word == "false" || is_decimal(word) => {
-                Ok(Scalar::Literal(word.into()))
+                Ok(JsonScalar::Literal(word.into()))
             }
             _ => Err(wrong),
         }

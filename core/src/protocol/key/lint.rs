@@ -8,7 +8,7 @@ use alloc::string::String;
 
 /// Why a path may not be the lock that its author meant.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Doubt {
+pub enum NameLint {
     /// The path begins or ends with a space.
     Space,
     /// The path contains a line end or another invisible character that editors and shells leave
@@ -31,7 +31,7 @@ pub enum Doubt {
     Decomposed,
 }
 
-impl Doubt {
+impl NameLint {
     /// An explanation for people.
     pub const fn text(self) -> &'static str {
         match self {
@@ -68,24 +68,24 @@ impl Doubt {
 
 impl Key {
     /// The reason why this may not be the intended lock, if there is one.
-    pub fn doubt(&self) -> Option<Doubt> {
+    pub fn doubt(&self) -> Option<NameLint> {
         let path = self.path_text()?;
         if path.contains(is_stray) {
-            Some(Doubt::Control)
+            Some(NameLint::Control)
         } else if path.trim().len() != path.len() {
-            Some(Doubt::Space)
+            Some(NameLint::Space)
         } else if let Some(doubt) = doubt_about_pairs(&path) {
             Some(doubt)
         } else if has_invisible(&path) {
-            Some(Doubt::Invisible)
+            Some(NameLint::Invisible)
         } else if has_escape(&path) {
-            Some(Doubt::Escape)
+            Some(NameLint::Escape)
         } else if path.contains('*') {
-            Some(Doubt::Wildcard)
+            Some(NameLint::Wildcard)
         } else if path.contains(is_joined) {
-            Some(Doubt::Decomposed)
+            Some(NameLint::Decomposed)
         } else if path.starts_with('/') || path.ends_with('/') || path.contains("//") {
-            Some(Doubt::Slash)
+            Some(NameLint::Slash)
         } else {
             None
         }
@@ -117,13 +117,13 @@ fn has_escape(path: &str) -> bool {
 }
 
 /// Whether a path would be pairs in braces. A path such as `logs/day=7` is meant as it is.
-fn doubt_about_pairs(path: &str) -> Option<Doubt> {
+fn doubt_about_pairs(path: &str) -> Option<NameLint> {
     let (first_name, _) = path.split_once('=')?;
     let in_braces = format!("{{{path}}}");
     text::parse(&in_braces).ok()?;
     match text::is_exact(&in_braces) {
-        true => Some(Doubt::Pairs),
-        false => (!first_name.contains('/')).then_some(Doubt::PlainPairs),
+        true => Some(NameLint::Pairs),
+        false => (!first_name.contains('/')).then_some(NameLint::PlainPairs),
     }
 }
 

@@ -2,11 +2,12 @@
 //! `{env="prod", *}`.
 
 use super::{
-    Doubt, Key, KeyError, KeyKind, LIMITS_NAME, QUEUE_NAME, Value, path_prefix, private_names, text,
+    Key, KeyError, KeyKind, LIMITS_NAME, NameLint, QUEUE_NAME, Value, path_prefix, private_names,
+    text,
 };
 use crate::base::limits::LOCK_PATTERN_BYTES_MAX;
 use crate::base::name_pairs::RawPair;
-use crate::config::{Locks, Reach, Rights, Verb};
+use crate::config::{Locks, PermittedLocks, Rights, Verb};
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -68,10 +69,10 @@ pub fn locks_doubt(text: &str) -> Option<&'static str> {
         .ok()?
         .doubt();
     Some(match doubt {
-        Some(Doubt::Pairs | Doubt::PlainPairs) => {
+        Some(NameLint::Pairs | NameLint::PlainPairs) => {
             "this permission is for a path, not for pairs: for pairs, write {repo=web, *}"
         }
-        Some(doubt @ (Doubt::Control | Doubt::Invisible | Doubt::Escape)) => doubt.text(),
+        Some(doubt @ (NameLint::Control | NameLint::Invisible | NameLint::Escape)) => doubt.text(),
         _ if path.starts_with(['\'', '\u{2018}', '\u{201c}', '\u{201e}']) => {
             "this permission is for a name that begins with a quote: leave out the quotes"
         }
@@ -155,7 +156,7 @@ fn path_text(path: &str) -> String {
 impl Key {
     /// Whether this lock has a reserved name that is not for a user whose rights have this `reach`.
     /// Such names are for admins, and for users with a rule that names them.
-    pub fn is_private_for(&self, user: &str, rights: &Rights, reach: &Reach<'_>) -> bool {
+    pub fn is_private_for(&self, user: &str, rights: &Rights, reach: &PermittedLocks<'_>) -> bool {
         private_names(&self.0).any(|name| !reach.names(&self.0, name))
             && !rights.reach(user, Verb::Admin, None).has_all()
     }

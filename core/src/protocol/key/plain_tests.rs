@@ -1,6 +1,6 @@
 //! The plain form of pairs, and of selectors.
 
-use super::{Doubt, Key, is_exact};
+use super::{Key, NameLint, is_exact};
 use crate::protocol::limit_group::Group;
 use crate::protocol::selector::Selector;
 use crate::protocol::session_name;
@@ -150,19 +150,19 @@ fn many_selectors_are_joined_without_deep_nesting() {
 #[test]
 fn names_and_identifiers_of_earlier_versions_keep_their_meaning() {
     for (path, doubt) in [
-        ("env=prod", Some(Doubt::PlainPairs)),
-        ("a/*", Some(Doubt::Wildcard)),
-        ("a/*.txt", Some(Doubt::Wildcard)),
-        ("a\u{202a}", Some(Doubt::Invisible)),
-        ("a\u{200d}", Some(Doubt::Invisible)),
+        ("env=prod", Some(NameLint::PlainPairs)),
+        ("a/*", Some(NameLint::Wildcard)),
+        ("a/*.txt", Some(NameLint::Wildcard)),
+        ("a\u{202a}", Some(NameLint::Invisible)),
+        ("a\u{200d}", Some(NameLint::Invisible)),
         ("👩\u{200d}💻", None),
-        (r"a\u200b", Some(Doubt::Escape)),
+        (r"a\u200b", Some(NameLint::Escape)),
         (r"C:\u1234", None),
         ("logs/day=7", None),
     ] {
         let key = Key::from_text(path).unwrap();
         assert_eq!((key.path().as_deref(), key.doubt()), (Some(path), doubt));
-        assert!(!doubt.is_some_and(Doubt::is_slip));
+        assert!(!doubt.is_some_and(NameLint::is_slip));
     }
     for text in [
         "app=web",

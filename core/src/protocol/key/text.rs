@@ -101,7 +101,7 @@ const fn is_bare(letter: char) -> bool {
 
 /// Parses the text that [`write`] writes. Spaces around names, values and commas are ignored.
 pub(super) fn parse(text: &str) -> Result<Key, KeyError> {
-    let mut reader = Reader::typed(text);
+    let mut reader = KeyTextReader::typed(text);
     if text.starts_with('"') {
         let path = reader.quoted()?;
         reader.end()?;
@@ -118,19 +118,19 @@ pub(crate) fn pair_list(
     text: &str,
     bare: Option<&Value>,
 ) -> Result<Vec<(String, Value)>, KeyError> {
-    let mut reader = rule_check(text).unwrap_or_else(|| Reader::typed(text));
+    let mut reader = rule_check(text).unwrap_or_else(|| KeyTextReader::typed(text));
     reader.pairs(bare)
 }
 
 /// Whether a text is pairs in the exact form, with or without braces.
 pub(crate) fn is_exact(text: &str) -> bool {
-    let mut reader = Reader::new(text);
+    let mut reader = KeyTextReader::new(text);
     reader.pairs(None).is_ok() && !reader.has_plain_form
 }
 
 /// Reads names and values from a text.
 #[derive(Clone)]
-pub(crate) struct Reader<'a> {
+pub(crate) struct KeyTextReader<'a> {
     text: &'a str,
     at: usize,
     /// Whether something was read that the exact form does not have.
@@ -139,7 +139,7 @@ pub(crate) struct Reader<'a> {
     reads_json_escapes: bool,
 }
 
-impl<'a> Reader<'a> {
+impl<'a> KeyTextReader<'a> {
     /// A reader for text that every version must read alike.
     pub(crate) const fn new(text: &'a str) -> Self {
         Self {

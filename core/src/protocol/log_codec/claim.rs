@@ -2,9 +2,9 @@
 //! names its locks, and later ones for claims with more options.
 
 use super::CodecError;
-use super::field::{LogField, Source, put_count};
-use crate::protocol::command::{Acquire, Life};
-use crate::protocol::lock_set::Parts;
+use super::field::{FieldReader, LogField, put_count};
+use crate::protocol::command::{Acquire, Lifetime};
+use crate::protocol::lock_set::LockSet;
 use crate::protocol::tags::Tags;
 use alloc::vec::Vec;
 
@@ -88,15 +88,15 @@ const fn is_claim(number: u16) -> bool {
 }
 
 /// The number of locks, with which each format of a claim begins.
-pub(super) fn count(number: u16, mut from: Source<'_>) -> Option<u64> {
+pub(super) fn count(number: u16, mut from: FieldReader<'_>) -> Option<u64> {
     is_claim(number).then(|| u64::take(&mut from).ok())?
 }
 
-pub(super) fn take(number: u16, from: &mut Source<'_>) -> Result<Acquire, CodecError> {
+pub(super) fn take(number: u16, from: &mut FieldReader<'_>) -> Result<Acquire, CodecError> {
     if !is_claim(number) {
         return Err(CodecError::Number { number });
     }
-    let (parts, life) = (Parts::take(from)?, Life::take(from)?);
+    let (parts, life) = (LockSet::take(from)?, Lifetime::take(from)?);
     let mut acquire = Acquire {
         holder: LogField::take(from)?,
         wait_ms: LogField::take(from)?,

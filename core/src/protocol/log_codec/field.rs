@@ -8,10 +8,10 @@ use crate::base::ids::{
 };
 use crate::base::time::ClusterTime;
 use crate::config::Change;
-use crate::protocol::command::{Cause, Client, CommandId, Life, Mode};
+use crate::protocol::command::{Cause, CommandId, Lifetime, Mode, RetryIdentity};
 use crate::protocol::key::Key;
 use crate::protocol::limit_group::Group;
-use crate::protocol::lock_set::{Part, Parts};
+use crate::protocol::lock_set::{LockSet, Part};
 use crate::protocol::tags::Tags;
 use crate::protocol::u64_of;
 use alloc::string::String;
@@ -21,7 +21,7 @@ use serde::{Deserialize, Serialize};
 
 /// Bytes from which the values of a command are taken one after the other.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Source<'a> {
+pub(super) struct FieldReader<'a> {
     /// The buffer that byte strings share.
     whole: &'a Bytes,
     rest: &'a [u8],
@@ -29,7 +29,7 @@ pub(super) struct Source<'a> {
     format: Option<u16>,
 }
 
-impl<'a> Source<'a> {
+impl<'a> FieldReader<'a> {
     /// The values in `part`, which lies in `whole`.
     pub(super) const fn within(whole: &'a Bytes, part: &'a [u8]) -> Self {
         let (rest, format) = (part, None);
@@ -89,7 +89,7 @@ pub(super) trait LogField: Sized {
     fn put(&self, to: &mut Vec<u8>);
 
     /// Takes the next value. Byte strings share the bytes of the command.
-    fn take(from: &mut Source<'_>) -> Result<Self, CodecError>;
+    fn take(from: &mut FieldReader<'_>) -> Result<Self, CodecError>;
 }
 
 fn put<T: Serialize + ?Sized>(value: &T, to: &mut Vec<u8>) {
@@ -117,14 +117,14 @@ macro_rules! plain {
                 put(self, to);
             }
 
-            fn take(from: &mut Source<'_>) -> Result<Self, CodecError> {
+            fn take(from: &mut FieldReader<'_>) -> Result<Self, CodecError> {
                 from.read()
             }
         })*
     };
 }
 
-plain!(bool u8 i32 String Mode Life Change);
+plain!(bool u8 i32 String Mode Lifetime Change);
 
 /// Most values are integers. They are written directly, since serde would move the buffer for each.
 macro_rules! varints {
@@ -139,7 +139,7 @@ macro_rules! varints {
                 to.push(rest.to_le_bytes()[0]);
             }
 
-            fn take(from: &mut Source<'_>) -> Result<Self, CodecError> {
+            fn take(from: &mut FieldReader<'_>) -> Result<Self, CodecError> {
                 from.read()
             }
         })*
@@ -156,7 +156,7 @@ macro_rules! ids {
                 self.get().put(to);
             }
 
-            fn take(from: &mut Source<'_>) -> Result<Self, CodecError> {
+            fn take(from: &mut FieldReader<'_>) -> Result<Self, CodecError> {
                 LogField::take(from).map(Self::new)
             }
         })*
@@ -173,7 +173,7 @@ macro_rules! structs {
                 $(self.$field.put(to);)*
             }
 
-            fn take(from: &mut Source<'_>) -> Result<Self, CodecError> {
+            fn take(from: &mut FieldReader<'_>) -> Result<Self, CodecError> {
                 $(let $field = LogField::take(from)?;)*
                 Ok(Self { $($field),* })
             }
@@ -192,7 +192,7 @@ impl LogField for ClusterTime {
         self.as_nanos().put(to);
     }
 
-    fn take(from: &mut Source<'_>) -> Result<Self, CodecError> {
+    fn take(from: &mut FieldReader<'_>) -> Result<Self, CodecError> {
         u64::take(from).map(Self::from_nanos)
     }
 }
@@ -202,7 +202,7 @@ impl LogField for Bytes {
         put_bytes(self, to);
     }
 
-    fn take(from: &mut Source<'_>) -> Result<Self, CodecError> {
+    fn take(from: &mut FieldReader<'_>) -> Result<Self, CodecError> {
         from.bytes().map(|bytes| from.share(bytes))
     }
 }
@@ -212,7 +212,7 @@ impl LogField for Key {
         put_bytes(self.as_bytes(), to);
     }
 
-    fn take(from: &mut Source<'_>) -> Result<Self, CodecError> {
+    fn take(from: &mut FieldReader<'_>) -> Result<Self, CodecError> {
         Ok(Self::parse(LogField::take(from)?)?)
     }
 }
@@ -222,7 +222,7 @@ impl LogField for Group {
         self.as_key().put(to);
     }
 
-    fn take(from: &mut Source<'_>) -> Result<Self, CodecError> {
+    fn take(from: &mut FieldReader<'_>) -> Result<Self, CodecError> {
         Key::take(from).map(Self::from_key)
     }
 }
@@ -232,7 +232,7 @@ impl LogField for Tags {
         put_bytes(self.as_bytes(), to);
     }
 
-    fn take(from: &mut Source<'_>) -> Result<Self, CodecError> {
+    fn take(from: &mut FieldReader<'_>) -> Result<Self, CodecError> {
         Ok(Self::parse(LogField::take(from)?)?)
     }
 }
@@ -245,19 +245,19 @@ impl<T: LogField> LogField for Option<T> {
         }
     }
 
-    fn take(from: &mut Source<'_>) -> Result<Self, CodecError> {
+    fn take(from: &mut FieldReader<'_>) -> Result<Self, CodecError> {
         let is_some = bool::take(from)?;
         is_some.then(|| T::take(from)).transpose()
     }
 }
 
-impl LogField for Parts {
+impl LogField for LockSet {
     fn put(&self, to: &mut Vec<u8>) {
         put_count(self.count(), to);
         self.iter().for_each(|part| part.put(to));
     }
 
-    fn take(from: &mut Source<'_>) -> Result<Self, CodecError> {
+    fn take(from: &mut FieldReader<'_>) -> Result<Self, CodecError> {
         let count = u64::take(from)?;
         if count == 1 {
             return Ok(Self::one(Key::take(from)?, Mode::take(from)?));
@@ -268,7 +268,7 @@ impl LogField for Parts {
     }
 }
 
-impl LogField for Client {
+impl LogField for RetryIdentity {
     fn put(&self, to: &mut Vec<u8>) {
         match self {
             Self::None => 0_u8.put(to),
@@ -289,7 +289,7 @@ impl LogField for Client {
         }
     }
 
-    fn take(from: &mut Source<'_>) -> Result<Self, CodecError> {
+    fn take(from: &mut FieldReader<'_>) -> Result<Self, CodecError> {
         Ok(match u8::take(from)? {
             0 => Self::None,
             1 => Self::Key(LogField::take(from)?),

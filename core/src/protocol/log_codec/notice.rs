@@ -1,7 +1,7 @@
 //! Encodes and decodes notes in the log that are not commands.
 
 use super::CodecError;
-use super::field::{LogField, Source};
+use super::field::{FieldReader, LogField};
 use crate::base::ids::{Boot, Fence, NodeId};
 use crate::base::level::Level;
 use alloc::vec::Vec;
@@ -28,7 +28,7 @@ pub fn decode_start(note: &[u8]) -> Result<(Fence, Level), CodecError> {
 /// Like [`decode_start`], with the number of any level.
 pub(crate) fn decode_start_note(note: &[u8]) -> Result<(Fence, u16), CodecError> {
     let note = Bytes::copy_from_slice(note);
-    let mut from = Source::within(&note, &note);
+    let mut from = FieldReader::within(&note, &note);
     let floor = Fence::take(&mut from)?;
     if from.end().is_ok() {
         return Ok((floor, Level::FIRST.get()));
@@ -46,24 +46,24 @@ pub(crate) fn decode_start_note(note: &[u8]) -> Result<(Fence, u16), CodecError>
 const NOTICE: [u8; 5] = [0xff; 5];
 
 /// Encodes `notice` for a log entry.
-pub fn encode_notice(notice: Notice) -> Bytes {
+pub fn encode_notice(notice: LevelNotice) -> Bytes {
     let mut encoded = NOTICE.to_vec();
     match notice {
-        Notice::Knows { node, boot, level } => {
+        LevelNotice::Knows { node, boot, level } => {
             0_u8.put(&mut encoded);
             node.put(&mut encoded);
             boot.put(&mut encoded);
             level.put(&mut encoded);
         }
-        Notice::Rise { level } => {
+        LevelNotice::Rise { level } => {
             1_u8.put(&mut encoded);
             level.put(&mut encoded);
         }
-        Notice::Store { level } => {
+        LevelNotice::Store { level } => {
             2_u8.put(&mut encoded);
             level.put(&mut encoded);
         }
-        Notice::Stored { node, level } => {
+        LevelNotice::Stored { node, level } => {
             3_u8.put(&mut encoded);
             node.put(&mut encoded);
             level.put(&mut encoded);
@@ -73,22 +73,22 @@ pub fn encode_notice(notice: Notice) -> Bytes {
 }
 
 /// Decodes the bytes that [`encode_notice`] wrote. `None` if they are anything else.
-pub fn decode_notice(command: &[u8]) -> Option<Notice> {
+pub fn decode_notice(command: &[u8]) -> Option<LevelNotice> {
     let body = Bytes::copy_from_slice(command.strip_prefix(&NOTICE)?);
-    let mut from = Source::within(&body, &body);
+    let mut from = FieldReader::within(&body, &body);
     let notice = match u8::take(&mut from).ok()? {
-        0 => Notice::Knows {
+        0 => LevelNotice::Knows {
             node: LogField::take(&mut from).ok()?,
             boot: LogField::take(&mut from).ok()?,
             level: LogField::take(&mut from).ok()?,
         },
-        1 => Notice::Rise {
+        1 => LevelNotice::Rise {
             level: LogField::take(&mut from).ok()?,
         },
-        2 => Notice::Store {
+        2 => LevelNotice::Store {
             level: LogField::take(&mut from).ok()?,
         },
-        3 => Notice::Stored {
+        3 => LevelNotice::Stored {
             node: LogField::take(&mut from).ok()?,
             level: LogField::take(&mut from).ok()?,
         },
@@ -100,7 +100,7 @@ pub fn decode_notice(command: &[u8]) -> Option<Notice> {
 /// A note in the log about levels. It has no answer, and is repeated until the machine shows its
 /// effect.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Notice {
+pub enum LevelNotice {
     /// A server reports that it knows all levels up to this number.
     Knows {
         /// The server.

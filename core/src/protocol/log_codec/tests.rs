@@ -8,9 +8,9 @@ use crate::base::limits::{
     HOLDER_BYTES_MAX, LOCK_DELAY_MS_MAX, TTL_MS_MAX, TTL_MS_MIN, WAIT_MS_MAX,
 };
 use crate::config::{Change, Policy};
-use crate::protocol::command::{Acquire, Cause, Life, Mode};
+use crate::protocol::command::{Acquire, Cause, Lifetime, Mode};
 use crate::protocol::key::Key;
-use crate::protocol::lock_set::{Part, Parts};
+use crate::protocol::lock_set::{LockSet, Part};
 use crate::protocol::tags::Tags;
 use alloc::string::String;
 use alloc::vec;
@@ -29,7 +29,7 @@ fn path(text: &str) -> Key {
     Key::from_path(text).unwrap()
 }
 
-fn command(client: Client, operation: Operation) -> Command {
+fn command(client: RetryIdentity, operation: Operation) -> Command {
     Command {
         validity: Validity::ALWAYS,
         zone: ZoneId::new(3),
@@ -44,8 +44,8 @@ fn command(client: Client, operation: Operation) -> Command {
     }
 }
 
-fn session_client() -> Client {
-    Client::Session {
+fn session_client() -> RetryIdentity {
+    RetryIdentity::Session {
         id: SessionId::new(0x0102),
         seq: RequestSeq::new(7),
         done_through: RequestSeq::new(6),
@@ -57,8 +57,8 @@ fn acquire() -> Operation {
         wait_ms: 1000,
         holder: Bytes::from_static(b"ann@box"),
         ..Acquire::of(
-            Parts::one(path("a"), Mode::Shared),
-            Life::Lease { ttl_ms: 30_000 },
+            LockSet::one(path("a"), Mode::Shared),
+            Lifetime::Lease { ttl_ms: 30_000 },
         )
     })
 }
@@ -138,9 +138,9 @@ fn golden_headers() {
         ticket: TicketId::new(1),
     };
     let bytes = |client| hex(&encode(&command(client, cancel.clone())));
-    assert_eq!(bytes(Client::None), "0303616e6e000205ac02040101");
+    assert_eq!(bytes(RetryIdentity::None), "0303616e6e000205ac02040101");
     assert_eq!(
-        bytes(Client::Key(RequestId::new(200))),
+        bytes(RetryIdentity::Key(RequestId::new(200))),
         "0303616e6e01c8010205ac02040101"
     );
     assert_eq!(
@@ -157,7 +157,7 @@ fn golden_headers() {
 #[test]
 fn golden_bodies() {
     for (number, (operation, body)) in (2u8..).zip(all()) {
-        let bytes = encode(&command(Client::None, operation.clone()));
+        let bytes = encode(&command(RetryIdentity::None, operation.clone()));
         let len = body.len() / 2;
         let tail = std::format!("{number:02x}{len:02x}{body}");
         assert!(
@@ -165,7 +165,7 @@ fn golden_bodies() {
             "{operation:?}: {}",
             hex(&bytes)
         );
-        assert_eq!(decode(&bytes), Ok(command(Client::None, operation)));
+        assert_eq!(decode(&bytes), Ok(command(RetryIdentity::None, operation)));
     }
 }
 
@@ -207,7 +207,7 @@ pub(crate) fn forged(keys: &[Key]) -> Bytes {
         key.put(&mut body);
         Mode::Exclusive.put(&mut body);
     }
-    Life::Static.put(&mut body);
+    Lifetime::Static.put(&mut body);
     body.extend([0, 0]);
     with(10, &body)
 }
@@ -219,7 +219,7 @@ fn a_claim_of_many_keys_has_golden_bytes() {
         mode,
     };
     let parts = vec![part("b", Mode::Exclusive), part("a", Mode::Shared)];
-    let many = Operation::Acquire(Acquire::of(Parts::new(parts).unwrap(), Life::Session));
+    let many = Operation::Acquire(Acquire::of(LockSet::new(parts).unwrap(), Lifetime::Session));
     let bytes = encode(&command(session_client(), many.clone()));
     let body = "02095f70617468000b610001095f70617468000b620000020000";
     assert!(
@@ -244,7 +244,7 @@ fn a_claim_with_a_lock_delay_has_golden_bytes() {
     let (number, body) = body_of(&delayed(300));
     let plain = "01095f70617468000b61000100b0ea0107616e6e40626f78e807";
     assert_eq!((number, hex(&body)), (17, std::format!("{plain}00ac02")));
-    let command = |delay_ms| command(Client::None, delayed(delay_ms));
+    let command = |delay_ms| command(RetryIdentity::None, delayed(delay_ms));
     assert_eq!(decode(&encode(&command(300))), Ok(command(300)));
     assert_eq!(command(LOCK_DELAY_MS_MAX).check(), Ok(()));
     assert!(command(LOCK_DELAY_MS_MAX + 1).check().is_err());
@@ -260,7 +260,7 @@ fn a_claim_with_a_priority_has_golden_bytes() {
             priority,
             ..claim.clone()
         });
-        command(Client::None, operation)
+        command(RetryIdentity::None, operation)
     };
     let (number, body) = body_of(&urgent(9).operation);
     let plain = "01095f70617468000b61000100b0ea0107616e6e40626f78e807";
@@ -291,7 +291,7 @@ fn a_conversion_has_golden_bytes() {
             wait_ms: 1000,
         })
     };
-    let one = convert(Parts::one(path("a"), Mode::Shared));
+    let one = convert(LockSet::one(path("a"), Mode::Shared));
     let (number, body) = body_of(&one);
     assert_eq!(number, 14);
     assert_eq!(hex(&body), "ac0201095f70617468000b610001e807");
@@ -303,16 +303,16 @@ fn a_conversion_has_golden_bytes() {
         key: path(name),
         mode,
     });
-    for operation in [one, convert(Parts::new(two.to_vec()).unwrap())] {
-        let command = command(Client::None, operation);
+    for operation in [one, convert(LockSet::new(two.to_vec()).unwrap())] {
+        let command = command(RetryIdentity::None, operation);
         assert_eq!(decode(&encode(&command)), Ok(command));
     }
     let endless = Operation::Convert(Convert {
         fence: Fence::new(1),
-        parts: Parts::one(path("a"), Mode::Shared),
+        parts: LockSet::one(path("a"), Mode::Shared),
         wait_ms: WAIT_MS_MAX + 1,
     });
-    assert!(command(Client::None, endless).check().is_err());
+    assert!(command(RetryIdentity::None, endless).check().is_err());
 }
 
 #[test]
@@ -328,7 +328,7 @@ fn the_end_of_a_session_by_an_operator_has_golden_bytes() {
     };
     let (number, body) = body_of(&kill("gone"));
     assert_eq!((number, &*hex(&body)), (16, "ac02046f6c676104676f6e65"));
-    let command = |reason| command(Client::None, kill(reason));
+    let command = |reason| command(RetryIdentity::None, kill(reason));
     assert_eq!(decode(&encode(&command("gone"))), Ok(command("gone")));
     assert!(command("").check().is_err());
 }
@@ -339,7 +339,7 @@ fn what_is_reentrant_has_golden_bytes() {
     let Operation::Acquire(mut claim) = acquire() else {
         panic!("a claim")
     };
-    claim.life = Life::Session;
+    claim.life = Lifetime::Session;
     let release = |all| Operation::Release {
         key: path("a"),
         fence: Fence::new(9),
@@ -384,7 +384,7 @@ fn what_an_operator_takes_has_golden_bytes() {
         let (number, body) = body_of(&operation);
         let golden = String::from("095f70617468000b61000903626f6204676f6e65") + more;
         assert_eq!((number, hex(&body)), (known, golden));
-        let said = command(Client::None, operation);
+        let said = command(RetryIdentity::None, operation);
         assert_eq!(decode(&encode(&said)), Ok(said));
     }
 }
@@ -405,11 +405,12 @@ fn every_mode_has_golden_bytes() {
         (permits, "0602ac02"),
     ];
     for (mode, golden) in all {
-        let operation = Operation::Acquire(Acquire::of(Parts::one(path("a"), mode), Life::Static));
-        let bytes = encode(&command(Client::None, operation.clone()));
+        let operation =
+            Operation::Acquire(Acquire::of(LockSet::one(path("a"), mode), Lifetime::Static));
+        let bytes = encode(&command(RetryIdentity::None, operation.clone()));
         let tail = std::format!("01095f70617468000b6100{golden}010000");
         assert!(hex(&bytes).ends_with(&tail), "{}", hex(&bytes));
-        assert_eq!(decode(&bytes), Ok(command(Client::None, operation)));
+        assert_eq!(decode(&bytes), Ok(command(RetryIdentity::None, operation)));
     }
 }
 
@@ -459,7 +460,11 @@ fn every_limit_is_checked() {
         change(&mut inner);
         decode(&encode(&command(client, Operation::Acquire(inner)))).map(|_| ())
     };
-    let ttl = |ttl_ms| check(Client::None, &|a| a.life = Life::Lease { ttl_ms });
+    let ttl = |ttl_ms| {
+        check(RetryIdentity::None, &|a| {
+            a.life = Lifetime::Lease { ttl_ms }
+        })
+    };
     assert_eq!(ttl(TTL_MS_MIN), Ok(()));
     assert_eq!(ttl(TTL_MS_MAX), Ok(()));
     assert_eq!(
@@ -470,19 +475,25 @@ fn every_limit_is_checked() {
         ttl(TTL_MS_MAX + 1),
         Err(CodecError::Invalid("the ttl is too long"))
     );
-    assert_eq!(check(Client::None, &|a| a.wait_ms = WAIT_MS_MAX), Ok(()));
-    assert!(check(Client::None, &|a| a.wait_ms = WAIT_MS_MAX + 1).is_err());
+    assert_eq!(
+        check(RetryIdentity::None, &|a| a.wait_ms = WAIT_MS_MAX),
+        Ok(())
+    );
+    assert!(check(RetryIdentity::None, &|a| a.wait_ms = WAIT_MS_MAX + 1).is_err());
     assert!(
-        check(Client::None, &|a| a.holder =
+        check(RetryIdentity::None, &|a| a.holder =
             vec![0; HOLDER_BYTES_MAX + 1].into())
         .is_err()
     );
-    assert!(check(Client::None, &|a| a.life = Life::Session).is_err());
-    assert_eq!(check(session_client(), &|a| a.life = Life::Session), Ok(()));
-    let mut long = command(Client::None, acquire());
+    assert!(check(RetryIdentity::None, &|a| a.life = Lifetime::Session).is_err());
+    assert_eq!(
+        check(session_client(), &|a| a.life = Lifetime::Session),
+        Ok(())
+    );
+    let mut long = command(RetryIdentity::None, acquire());
     long.principal = vec![b'x'; 129].into();
     assert!(decode(&encode(&long)).is_err());
-    let zero = Client::Session {
+    let zero = RetryIdentity::Session {
         id: SessionId::new(1),
         seq: RequestSeq::new(0),
         done_through: RequestSeq::new(0),
@@ -494,7 +505,8 @@ fn every_limit_is_checked() {
         threads: false,
         grace_ms: None,
     };
-    let opened = |ttl_ms, len| decode(&encode(&command(Client::None, open(ttl_ms, len)))).is_ok();
+    let opened =
+        |ttl_ms, len| decode(&encode(&command(RetryIdentity::None, open(ttl_ms, len)))).is_ok();
     assert!(opened(TTL_MS_MIN, 1024));
     assert!(!opened(TTL_MS_MIN, 1025));
     assert!(!opened(TTL_MS_MIN - 1, 0));
@@ -515,8 +527,8 @@ fn an_encoder_leaves_nothing_of_a_command_in_the_next_and_changes_no_earlier_one
 
 #[test]
 fn the_header_tells_the_keys_of_a_claim_and_the_fence_of_a_release() {
-    let parts = Parts::alike([path("a"), path("b"), path("c")], Mode::Shared).unwrap();
-    let plain = Acquire::of(parts, Life::Static);
+    let parts = LockSet::alike([path("a"), path("b"), path("c")], Mode::Shared).unwrap();
+    let plain = Acquire::of(parts, Lifetime::Static);
     let options = [
         (false, 0, 0, None),
         (true, 0, 0, None),

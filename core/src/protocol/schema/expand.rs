@@ -50,21 +50,21 @@ macro_rules! parts {
                 $($(#[$a_doc])* $a { $($(#[$af_doc])* $af: $af_type,)* },)*
             }
 
-            // Arms of a `match` on an `Ask`.
+            // Arms of a `match` on an `ClientRequest`.
             to_operation {
-                $(Ask::$p { $proof, $($pf),* } => Operation::$p { key: $proof.key, fence: $proof.fence, $($pf),* },)*
-                $(Ask::$c { $($cf),* } => Operation::$c { $($cf),* },)*
+                $(ClientRequest::$p { $proof, $($pf),* } => Operation::$p { key: $proof.key, fence: $proof.fence, $($pf),* },)*
+                $(ClientRequest::$c { $($cf),* } => Operation::$c { $($cf),* },)*
             }
             signs {
-                $(Ask::$p { $proof, $($pf),* } => Some(($proof, $p_signs)),)*
+                $(ClientRequest::$p { $proof, $($pf),* } => Some(($proof, $p_signs)),)*
             }
             needs {
-                $(Ask::$p { $proof, $($pf),* } => { let _ = ($proof, $($pf),*); $p_needs })*
-                $(Ask::$c { $($cf),* } => { let _ = ($($cf,)*); $c_needs })*
+                $(ClientRequest::$p { $proof, $($pf),* } => { let _ = ($proof, $($pf),*); $p_needs })*
+                $(ClientRequest::$c { $($cf),* } => { let _ = ($($cf,)*); $c_needs })*
             }
             counted {
-                $(Ask::$p { .. } => $p_counted,)*
-                $(Ask::$c { .. } => $c_counted,)*
+                $(ClientRequest::$p { .. } => $p_counted,)*
+                $(ClientRequest::$c { .. } => $c_counted,)*
             }
 
             // Arms of a `match` on an `Operation`.

@@ -3,7 +3,7 @@
 
 use super::parse::{is_bare, name, within};
 use super::{Selector, SelectorError};
-use crate::protocol::key::{COUNT_NAME, Quoted, Reader, Value, pair_list, write_value};
+use crate::protocol::key::{COUNT_NAME, KeyTextReader, Quoted, Value, pair_list, write_value};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -17,9 +17,9 @@ pub(super) fn parse(text: &str) -> Result<Selector, SelectorError> {
         let terms: Vec<String> = pairs.iter().map(equality).collect();
         return Selector::parse_exact(&terms.join(" and "));
     }
-    let mut rewriter = Rewriter {
+    let mut rewriter = SelectorRewriter {
         text,
-        reader: Reader::typed(text),
+        reader: KeyTextReader::typed(text),
         exact: String::new(),
         offsets: Vec::new(),
     };
@@ -40,15 +40,15 @@ fn exact_name(name: &str) -> String {
 }
 
 /// Copies the words of a selector. It leaves syntax errors in place, for the parser to describe.
-struct Rewriter<'a> {
+struct SelectorRewriter<'a> {
     text: &'a str,
-    reader: Reader<'a>,
+    reader: KeyTextReader<'a>,
     exact: String,
     /// The end of each word, in `exact` and in `text`.
     offsets: Vec<(usize, usize)>,
 }
 
-impl Rewriter<'_> {
+impl SelectorRewriter<'_> {
     fn rewrite(&mut self) -> Result<(), SelectorError> {
         self.replace("\u{feff}", "");
         loop {
@@ -89,7 +89,7 @@ impl Rewriter<'_> {
 
     fn value(&mut self, is_order: bool) -> Result<(), SelectorError> {
         let offset = self.reader.at();
-        let is_exact = Reader::new(self.reader.rest()).value().is_ok();
+        let is_exact = KeyTextReader::new(self.reader.rest()).value().is_ok();
         let value = self.reader.any_value().map_err(|why| within(offset, why))?;
         let word = self.text.get(offset..self.reader.at()).unwrap_or_default();
         let wrong = |expected| Err(SelectorError::Text { offset, expected });

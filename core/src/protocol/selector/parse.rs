@@ -1,9 +1,11 @@
 //! Parses selectors.
 
-use super::{Compare, Operand, SelectorError, SelectorExpr};
+use super::{Comparison, Operand, SelectorError, SelectorExpr};
 use crate::base::limits::{SELECTOR_BYTES_MAX, SELECTOR_DEPTH_MAX, SELECTOR_TERMS_MAX};
 use crate::base::name_pairs::RawPair;
-use crate::protocol::key::{COUNT_NAME, KeyError, PAIR_PREFIX, Reader, escaped, one_pair, tag_of};
+use crate::protocol::key::{
+    COUNT_NAME, KeyError, KeyTextReader, PAIR_PREFIX, escaped, one_pair, tag_of,
+};
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -11,21 +13,21 @@ type ParseResult<T> = Result<T, SelectorError>;
 
 /// The comparison operators. Longer ones come first, so that none is read as the beginning of
 /// another.
-const SIGNS: [(&str, Compare); 6] = [
-    ("!=", Compare::IsNot),
-    ("<=", Compare::AtMost),
-    (">=", Compare::AtLeast),
-    ("=", Compare::Is),
-    ("<", Compare::Less),
-    (">", Compare::More),
+const SIGNS: [(&str, Comparison); 6] = [
+    ("!=", Comparison::IsNot),
+    ("<=", Comparison::AtMost),
+    (">=", Comparison::AtLeast),
+    ("=", Comparison::Is),
+    ("<", Comparison::Less),
+    (">", Comparison::More),
 ];
 
 pub(super) fn selector(text: &str) -> ParseResult<SelectorExpr> {
     if text.len() > SELECTOR_BYTES_MAX {
         return Err(SelectorError::TooLong { len: text.len() });
     }
-    let mut parser = Parser {
-        reader: Reader::new(text),
+    let mut parser = SelectorParser {
+        reader: KeyTextReader::new(text),
         terms: 0,
     };
     let node = parser.any(0)?;
@@ -40,12 +42,12 @@ pub(super) const fn is_bare(letter: char) -> bool {
     letter.is_ascii_alphanumeric() || matches!(letter, '_' | '-' | '.' | '/')
 }
 
-struct Parser<'a> {
-    reader: Reader<'a>,
+struct SelectorParser<'a> {
+    reader: KeyTextReader<'a>,
     terms: usize,
 }
 
-impl Parser<'_> {
+impl SelectorParser<'_> {
     const fn wrong(&self, expected: &'static str) -> SelectorError {
         let offset = self.reader.at();
         SelectorError::Text { offset, expected }
@@ -102,7 +104,7 @@ impl Parser<'_> {
         }
     }
 
-    fn compare(&mut self) -> ParseResult<Compare> {
+    fn compare(&mut self) -> ParseResult<Comparison> {
         let found = SIGNS.iter().find(|(sign, _)| self.reader.skip(sign));
         let (_, compare) = found.ok_or(self.wrong("= != < <= > >= or :"))?;
         self.reader.spaces();
@@ -111,7 +113,7 @@ impl Parser<'_> {
 
     fn pair(&mut self, name: &str) -> ParseResult<SelectorExpr> {
         let compare = self.compare()?;
-        if compare == Compare::Is && self.take_word("any") {
+        if compare == Comparison::Is && self.take_word("any") {
             let name = escaped(name).into();
             return Ok(SelectorExpr::Types { name, bounds: None });
         }
@@ -160,7 +162,7 @@ impl Parser<'_> {
 }
 
 /// Parses the name of a pair, with or without quotes.
-pub(crate) fn name(reader: &mut Reader<'_>) -> ParseResult<String> {
+pub(crate) fn name(reader: &mut KeyTextReader<'_>) -> ParseResult<String> {
     let offset = reader.at();
     let name = if reader.rest().starts_with('"') {
         reader.quoted()

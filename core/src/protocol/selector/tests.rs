@@ -142,12 +142,12 @@ fn limits_are_refusals() {
 
 /// A condition, its text, and what it should say of a set of pairs.
 #[derive(Clone, Debug)]
-enum Naive {
+enum NaiveCondition {
     Compare(String, &'static str, Value),
     Types(String, &'static str, &'static str),
     Pairs(&'static str, usize),
-    Any(Vec<Naive>),
-    All(Vec<Naive>),
+    Any(Vec<NaiveCondition>),
+    All(Vec<NaiveCondition>),
 }
 
 fn holds<T: PartialOrd>(sign: &str, a: &T, b: &T) -> bool {
@@ -182,7 +182,7 @@ const fn kind(value: &Value) -> &'static str {
     }
 }
 
-impl Naive {
+impl NaiveCondition {
     fn text(&self) -> String {
         let list = |nodes: &[Self], word| {
             let texts: Vec<String> = nodes.iter().map(Self::text).collect();
@@ -234,17 +234,20 @@ fn sign() -> impl Strategy<Value = &'static str> {
     prop::sample::select(&["=", "!=", "<", "<=", ">", ">="][..])
 }
 
-fn condition() -> impl Strategy<Value = Naive> {
+fn condition() -> impl Strategy<Value = NaiveCondition> {
     let name = || "[abc]".prop_map(String::from);
     let kinds = || prop::sample::select(&["u8", "i16", "f64", "string", "bytes"][..]);
     let leaf = prop_oneof![
-        4 => (name(), sign(), value()).prop_map(|(name, sign, value)| Naive::Compare(name, sign, value)),
-        1 => (name(), kinds(), kinds()).prop_map(|(name, from, to)| Naive::Types(name, from, to)),
-        1 => (sign(), 0..4usize).prop_map(|(sign, count)| Naive::Pairs(sign, count)),
+        4 => (name(), sign(), value()).prop_map(|(name, sign, value)| NaiveCondition::Compare(name, sign, value)),
+        1 => (name(), kinds(), kinds()).prop_map(|(name, from, to)| NaiveCondition::Types(name, from, to)),
+        1 => (sign(), 0..4usize).prop_map(|(sign, count)| NaiveCondition::Pairs(sign, count)),
     ];
     leaf.prop_recursive(3, 12, 3, |inner| {
         let some = prop::collection::vec(inner, 1..4);
-        prop_oneof![some.clone().prop_map(Naive::Any), some.prop_map(Naive::All)]
+        prop_oneof![
+            some.clone().prop_map(NaiveCondition::Any),
+            some.prop_map(NaiveCondition::All)
+        ]
     })
 }
 

@@ -1,6 +1,6 @@
 use super::*;
-use crate::protocol::command::{Acquire, Life, Mode, Operation};
-use crate::protocol::lock_set::{Part, Parts};
+use crate::protocol::command::{Acquire, Lifetime, Mode, Operation};
+use crate::protocol::lock_set::{LockSet, Part};
 use crate::query::tests::{applied, command};
 use crate::query::{Group, Listing, list};
 use alloc::{format, vec};
@@ -43,7 +43,7 @@ fn limits_are_listed_by_name_with_selectors_orders_and_cursors() {
             ..LimitQuery::default()
         };
         let mut names = vec![];
-        while let Some(row) = limits(&machine, ZONE, &query, &Reach::ALL)
+        while let Some(row) = limits(&machine, ZONE, &query, &PermittedLocks::ALL)
             .unwrap()
             .rows
             .pop()
@@ -81,7 +81,10 @@ fn pages_of_items_have_each_item_once() {
         };
         let mut all = Vec::new();
         let now = ClusterTime::ZERO;
-        while let Some(item) = items(&machine, (ZONE, &query), &Reach::ALL, now).rows.pop() {
+        while let Some(item) = items(&machine, (ZONE, &query), &PermittedLocks::ALL, now)
+            .rows
+            .pop()
+        {
             all.extend_from_slice(&item.data);
             assert!(expected.as_bytes().starts_with(&all), "{order}");
             query.paging.after = Some(item.cursor());
@@ -97,7 +100,7 @@ fn lists_of_locks_show_reserved_pairs_only_if_their_selector_names_one() {
         key: Key::from_text(name).unwrap(),
         mode: Mode::Shared,
     });
-    let claim = Acquire::of(Parts::new(parts.into()).unwrap(), Life::Static);
+    let claim = Acquire::of(LockSet::new(parts.into()).unwrap(), Lifetime::Static);
     let machine = machine([limit(("per-repo", "repo")), Operation::Acquire(claim)]);
     let listed = |selector| {
         let listing = Listing {

@@ -40,10 +40,10 @@ fn after_mass_expiry() -> Machine {
             &[acquire(seq, "a", Mode::Shared, ttl_of(seq))],
         );
     }
-    let parts = Parts::one(Key::from_path("a").unwrap(), Mode::Exclusive);
+    let parts = LockSet::one(Key::from_path("a").unwrap(), Mode::Exclusive);
     let waits = Operation::Acquire(Acquire {
         wait_ms: 5_000,
-        ..Acquire::of(parts, Life::Lease { ttl_ms: 5_000 })
+        ..Acquire::of(parts, Lifetime::Lease { ttl_ms: 5_000 })
     });
     for seq in holders + 1..=holders + EXPIRED {
         apply(&mut machine, 0, &[command(seq, waits.clone())]);
@@ -58,12 +58,12 @@ fn after_mass_expiry() -> Machine {
 /// those in between.
 fn in_slices<T>(
     machine: &mut Machine,
-    query: impl Fn(Reader<'_>, &mut Progress, &mut ReadBudget) -> Poll<T>,
+    query: impl Fn(QueryReader<'_>, &mut QueryProgress, &mut ReadBudget) -> Poll<T>,
 ) -> T {
-    let mut progress = Progress::default();
+    let mut progress = QueryProgress::default();
     loop {
-        let sight = Reach::ALL;
-        let reader = Reader::new(machine, ZoneId::default(), &sight, machine.stamp());
+        let sight = PermittedLocks::ALL;
+        let reader = QueryReader::new(machine, ZoneId::default(), &sight, machine.stamp());
         let slice = || query(reader, &mut progress, &mut ReadBudget::new(256));
         let (result, visits) = machine.count_visits(slice);
         assert!((visits as u64) < 3 * EXPIRED, "{visits}");

@@ -7,9 +7,9 @@ use core::task::Poll;
 const ZONE: ZoneId = ZoneId::new(0);
 
 /// A machine, and the number of its next command.
-struct Changing(Machine, u64);
+struct ChangingMachine(Machine, u64);
 
-impl Changing {
+impl ChangingMachine {
     fn apply(&mut self, operation: Operation) {
         self.1 += 1;
         let commands = [command(self.1, operation)];
@@ -18,8 +18,8 @@ impl Changing {
     }
 
     fn claim(&mut self, path: &str) {
-        let parts = Parts::one(Key::from_path(path).unwrap(), Mode::Exclusive);
-        let claim = Acquire::of(parts, Life::Lease { ttl_ms: 10_000 });
+        let parts = LockSet::one(Key::from_path(path).unwrap(), Mode::Exclusive);
+        let claim = Acquire::of(parts, Lifetime::Lease { ttl_ms: 10_000 });
         let wait_ms = 10_000;
         self.apply(Operation::Acquire(Acquire { wait_ms, ..claim }));
     }
@@ -40,12 +40,12 @@ impl Changing {
     /// Runs a search with one step in each slice, and changes the state after some slices.
     fn search<T>(
         &mut self,
-        mut slice: impl FnMut(Reader<'_>, &mut Progress, &mut ReadBudget) -> Poll<T>,
+        mut slice: impl FnMut(QueryReader<'_>, &mut QueryProgress, &mut ReadBudget) -> Poll<T>,
         (slices, change): (usize, fn(&mut Self)),
     ) -> T {
-        let (mut progress, sight, mut done) = (Progress::default(), Reach::ALL, 0);
+        let (mut progress, sight, mut done) = (QueryProgress::default(), PermittedLocks::ALL, 0);
         loop {
-            let reader = Reader::new(&self.0, ZONE, &sight, ClusterTime::ZERO);
+            let reader = QueryReader::new(&self.0, ZONE, &sight, ClusterTime::ZERO);
             if let Poll::Ready(page) = slice(reader, &mut progress, &mut ReadBudget::new(1)) {
                 assert!(done >= slices, "the change came before the end");
                 return page;
@@ -70,7 +70,7 @@ impl Changing {
 
 #[test]
 fn a_page_whose_rows_have_all_gone_continues_with_later_ones() {
-    let mut state = Changing::with_claims(Limits::default(), "a b c d e");
+    let mut state = ChangingMachine::with_claims(Limits::default(), "a b c d e");
     let (names, more) = state.list(
         "",
         (2, |state| {
@@ -83,7 +83,7 @@ fn a_page_whose_rows_have_all_gone_continues_with_later_ones() {
 /// The next page begins after the last row with the length of its queue that this page shows.
 #[test]
 fn rows_are_in_the_order_of_the_queues_that_they_show() {
-    let mut state = Changing::with_claims(Limits::default(), "a a b c");
+    let mut state = ChangingMachine::with_claims(Limits::default(), "a a b c");
     let (names, more) = state.list(
         "waiting()",
         (2, |state| (0..2).for_each(|_| state.claim("b"))),
@@ -97,7 +97,7 @@ fn a_page_of_events_ends_before_those_that_are_forgotten_meanwhile() {
         history: 4,
         ..Limits::default()
     };
-    let mut state = Changing::with_claims(limits, "a b c d");
+    let mut state = ChangingMachine::with_claims(limits, "a b c d");
     let (prefix, selector) = (Bytes::new(), None);
     let mut query = EventQuery {
         of: Scope::Locks { prefix, selector },
@@ -112,5 +112,5 @@ fn a_page_of_events_ends_before_those_that_are_forgotten_meanwhile() {
     );
     assert_eq!((page.transitions.len(), page.is_cut), (1, false));
     query.after = Some(page.upto);
-    assert!(event_page(&state.0, ZONE, &query, &Reach::ALL).is_cut);
+    assert!(event_page(&state.0, ZONE, &query, &PermittedLocks::ALL).is_cut);
 }

@@ -9,7 +9,7 @@
 
 use crate::base::ids::{NodeId, RecordNo, Slot};
 use crate::base::time::HostTime;
-use crate::replica::fitness::Space;
+use crate::replica::fitness::DiskSpace;
 use crate::replica::record::Record;
 use crate::replica::{Effect, Peer, Replica, Role};
 use alloc::vec::Vec;
@@ -141,7 +141,7 @@ impl Replica {
             return false;
         };
         let is_prompt = |(node, peer): &(NodeId, &Peer)| {
-            let is_healthy = peer.fitness.space != Space::Full && !peer.fitness.is_very_slow();
+            let is_healthy = peer.fitness.space != DiskSpace::Full && !peer.fitness.is_very_slow();
             (*node == leader || *node < me) && self.hears(peer) && is_healthy
         };
         self.voting_peers().filter(is_prompt).count() >= self.config.quorum()

@@ -3,10 +3,10 @@
 
 use super::*;
 use crate::base::ids::Boot;
-use crate::replica::election::candidate::Polling;
-use crate::replica::record::{Recovered, RecoveredEntry};
+use crate::replica::election::candidate::PreVoteRound;
+use crate::replica::record::{RecoveredEntry, RecoveredState};
 use crate::replica::tests::{ballot, entry, start};
-use crate::replica::{Bounds, Window};
+use crate::replica::{LogWindow, ReplicaBounds};
 use alloc::vec;
 
 /// Server 1 of three. It accepted slots 1 to `open` under ballot 1.3, and promised no other ballot.
@@ -17,18 +17,18 @@ fn acceptor(open: u64, open_slots: usize) -> Replica {
         ballot: Some(ballot(1, 3)),
         entry: entry(slot),
     };
-    let recovered = Recovered {
+    let recovered = RecoveredState {
         boot: Boot::new(1),
         promised: ballot(1, 3),
         accepted: (1..=open).map(accepted).collect(),
-        ..Recovered::default()
+        ..RecoveredState::default()
     };
     let mut replica = start(recovered);
-    let bounds = Bounds {
+    let bounds = ReplicaBounds {
         open_slots,
-        ..Bounds::default()
+        ..ReplicaBounds::default()
     };
-    replica.bound(Window::default(), bounds);
+    replica.bound(LogWindow::default(), bounds);
     replica
 }
 
@@ -91,11 +91,11 @@ fn an_empty_log_takes_as_much_as_two_leaders_may_leave_open() {
 fn a_promise_is_told_in_parts_that_fit_a_frame() {
     let mut replica = acceptor(9, 9);
     let bytes = entry(1).bytes().len();
-    let bounds = Bounds {
+    let bounds = ReplicaBounds {
         batch_bytes: 2 * bytes,
-        ..Bounds::default()
+        ..ReplicaBounds::default()
     };
-    replica.bound(Window::default(), bounds);
+    replica.bound(LogWindow::default(), bounds);
     let told = |from| {
         let piece = replica.promise_part(Slot::new(from), 2 * bytes);
         let next = piece.next.map(Slot::get);
@@ -113,11 +113,11 @@ fn a_promise_is_told_in_parts_that_fit_a_frame() {
 #[test]
 fn a_restarted_acceptor_reports_whose_time_it_followed() {
     let told = |followed| {
-        let mut replica = start(Recovered {
+        let mut replica = start(RecoveredState {
             boot: Boot::new(2),
             promised: ballot(2, 2),
             followed,
-            ..Recovered::default()
+            ..RecoveredState::default()
         });
         let asked = Message::Prepare {
             ballot: ballot(2, 2),
@@ -143,7 +143,7 @@ fn a_restarted_acceptor_reports_whose_time_it_followed() {
 fn a_server_that_asked_for_votes_follows_a_promised_candidate_that_makes_progress() {
     let mut replica = acceptor(0, 2);
     promise(&mut replica);
-    let polling = Polling::new(ballot(3, 1), HostTime::ZERO);
+    let polling = PreVoteRound::new(ballot(3, 1), HostTime::ZERO);
     replica.role = Role::Polling(polling);
     let prepare = |goes_on| Message::Prepare {
         ballot: ballot(2, 2),
@@ -168,11 +168,11 @@ fn an_acceptor_that_knows_another_decision_does_not_acknowledge_an_old_leader() 
         ballot: None,
         entry: entry(7),
     };
-    let mut replica = start(Recovered {
+    let mut replica = start(RecoveredState {
         boot: Boot::new(2),
         promised: ballot(2, 2),
         accepted: vec![decided(2)],
-        ..Recovered::default()
+        ..RecoveredState::default()
     });
     let message = Message::Accept {
         ballot: ballot(2, 2),

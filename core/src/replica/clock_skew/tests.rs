@@ -10,7 +10,7 @@ fn at(ms: u64) -> HostTime {
 /// Ten seconds of rounds. `own` gives the start of each round by the server's own clock, and
 /// `others` what the other clocks show then, in ms of real time.
 fn watched(own: impl Fn(u64) -> u64, others: &[&dyn Fn(u64) -> u64]) -> Vec<(u64, i64)> {
-    let mut watch = ClockWatch::new(at(0));
+    let mut watch = SkewDetector::new(at(0));
     let mut found = Vec::new();
     for round in 0..=600_u64 {
         let now = at(own(round * 40));
@@ -62,7 +62,7 @@ fn of_two_clocks_no_server_can_tell_which_is_wrong() {
 
 /// Rounds as they happen: which servers answer, and what their clocks show.
 fn rounds(heard: &[(u64, &[(u64, u64)])]) -> Vec<(NodeId, i64)> {
-    let mut watch = ClockWatch::new(at(0));
+    let mut watch = SkewDetector::new(at(0));
     for (number, (own, shown)) in (1..).zip(heard) {
         for (node, clock_ms) in *shown {
             let clock_ns = clock_ms * 1_000_000;
@@ -101,9 +101,9 @@ fn clocks_are_compared_over_the_same_time() {
 /// counts no more than a full one.
 #[test]
 fn answers_belong_to_their_rounds() {
-    let mut watch = ClockWatch::new(at(0));
+    let mut watch = SkewDetector::new(at(0));
     for number in 0..249_u64 {
-        let hear = |watch: &mut ClockWatch, node, number: u64, late| {
+        let hear = |watch: &mut SkewDetector, node, number: u64, late| {
             let asked = at(number * 40);
             let clock_ns = number * 40_000_000 + u64::from(node == 3) * number * 4_000_000;
             let now = asked.plus(MS * late);
@@ -120,7 +120,7 @@ fn answers_belong_to_their_rounds() {
 
 #[test]
 fn a_server_that_restarted_is_no_witness() {
-    let mut watch = ClockWatch::new(at(0));
+    let mut watch = SkewDetector::new(at(0));
     for (number, own) in [(1, 0), (2, 9_900)] {
         for (node, clock_ms) in [(2, own), (3, own + own / 2)] {
             let clock_ns = clock_ms * 1_000_000;
@@ -133,7 +133,7 @@ fn a_server_that_restarted_is_no_witness() {
 
 #[test]
 fn an_answer_that_came_late_says_nothing() {
-    let mut watch = ClockWatch::new(at(0));
+    let mut watch = SkewDetector::new(at(0));
     watch.hear(NodeId::new(2), 5, (1, at(10)), at(111));
     assert!(watch.open.is_empty());
 }

@@ -20,7 +20,7 @@ use core::time::Duration;
 
 /// A pre-vote: asks the voters whether they would promise a ballot.
 #[derive(Clone, Debug)]
-pub(in crate::replica) struct Polling {
+pub(in crate::replica) struct PreVoteRound {
     /// The first ballot that this pre-vote asked about. Answers for it and for later ballots count,
     /// even when the next question is already on its way, because a voter may be far away.
     ballot: Ballot,
@@ -29,7 +29,7 @@ pub(in crate::replica) struct Polling {
     until: HostTime,
 }
 
-impl Polling {
+impl PreVoteRound {
     pub(in crate::replica) const fn new(ballot: Ballot, until: HostTime) -> Self {
         Self {
             ballot,

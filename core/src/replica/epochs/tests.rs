@@ -4,8 +4,8 @@ use super::*;
 use crate::base::ids::{Boot, ClusterId, Epoch, NodeId, Round, Seed};
 use crate::base::time::ClusterTime;
 use crate::config::{Config, ConfigVersion, Member, Role as MemberRole, Seat};
-use crate::replica::message::{Beat, Message, TimeHeard};
-use crate::replica::record::{Recovered, RecoveredEntry};
+use crate::replica::message::{LeaderBeat, Message, ObservedTime};
+use crate::replica::record::{RecoveredEntry, RecoveredState};
 use alloc::vec;
 use bytes::Bytes;
 
@@ -50,8 +50,8 @@ fn stop() -> Entry {
     Entry::new(EntryKind::Stop, ClusterTime::ZERO, &[next().encode()])
 }
 
-fn boot(recovered: Recovered) -> Replica {
-    let recovered = Recovered {
+fn boot(recovered: RecoveredState) -> Replica {
+    let recovered = RecoveredState {
         boot: Boot::new(1),
         ..recovered
     };
@@ -110,7 +110,7 @@ fn begins(out: &[Effect]) -> bool {
 /// A server that accepted three slots of a first leader. A second leader stopped the epoch at slot
 /// 2, and that is decided. Slot 3 still has the first leader's value.
 fn stopped() -> (Replica, Vec<Effect>) {
-    let mut replica = boot(Recovered::default());
+    let mut replica = boot(RecoveredState::default());
     let old = ballot(1, 1, 2);
     promise(&mut replica, old);
     let three = vec![entry("a"), entry("b"), entry("c")];
@@ -168,7 +168,7 @@ fn void_records_do_not_come_back() {
         ballot: Some(ballot),
         entry,
     };
-    let recovered = Recovered {
+    let recovered = RecoveredState {
         promised: ballot(2, 0, 0),
         membership: Some(next()),
         accepted: vec![
@@ -176,7 +176,7 @@ fn void_records_do_not_come_back() {
             held(2, ballot(1, 2, 3), stop()),
             held(3, ballot(1, 1, 2), entry("c")),
         ],
-        ..Recovered::default()
+        ..RecoveredState::default()
     };
     let mut replica = boot(recovered);
     assert_eq!(replica.decided(), Slot::new(2), "all up to the sign is");
@@ -189,7 +189,7 @@ fn void_records_do_not_come_back() {
 /// elect a leader in it.
 #[test]
 fn a_ballot_of_a_later_epoch_is_none_to_stand_above() {
-    let mut replica = boot(Recovered::default());
+    let mut replica = boot(RecoveredState::default());
     promise(&mut replica, ballot(1, 5, 2));
     let told = Message::PreVoteReply {
         ballot: ballot(1, 6, 1),
@@ -204,7 +204,7 @@ fn a_ballot_of_a_later_epoch_is_none_to_stand_above() {
 
 #[test]
 fn a_stop_sign_that_ends_something_else_is_not_accepted() {
-    let mut replica = boot(Recovered::default());
+    let mut replica = boot(RecoveredState::default());
     let leader = ballot(1, 1, 2);
     promise(&mut replica, leader);
     let message = accept(leader, 1, vec![stop()], 0);
@@ -213,7 +213,7 @@ fn a_stop_sign_that_ends_something_else_is_not_accepted() {
 }
 
 /// What it tells a candidate of the next epoch about agreed time.
-fn heard_in_the_next_epoch(replica: &mut Replica) -> Option<TimeHeard> {
+fn heard_in_the_next_epoch(replica: &mut Replica) -> Option<ObservedTime> {
     let out = promise(replica, ballot(2, 1, 2));
     out.into_iter().find_map(|effect| match effect {
         Effect::Send {
@@ -228,7 +228,7 @@ const SIGNED: ClusterTime = ClusterTime::from_nanos(3_000_000_000);
 
 /// No ballot is above those of the next epoch's own leaders. Its clock continues from the
 /// stop-sign, whether that was applied or not.
-const OPENING: TimeHeard = TimeHeard {
+const OPENING: ObservedTime = ObservedTime {
     ballot: Ballot::opening(Epoch::new(2)),
     stamp: SIGNED,
 };
@@ -251,11 +251,11 @@ fn begin_the_next_epoch(replica: &mut Replica) {
 /// was.
 #[test]
 fn the_time_of_a_leader_ends_with_its_epoch() {
-    let mut replica = boot(Recovered::default());
+    let mut replica = boot(RecoveredState::default());
     let deposed = ballot(1, 1, 3);
     promise(&mut replica, deposed);
     hear(&mut replica, 3, accept(deposed, 1, vec![entry("a")], 1));
-    let beat = Beat {
+    let beat = LeaderBeat {
         ballot: deposed,
         beat: 7,
         stamp: ClusterTime::from_nanos(9_900_000_000),
@@ -281,7 +281,7 @@ fn the_time_of_a_leader_ends_with_its_epoch() {
 /// Entries that are decided but not applied count too: no lease before the stop-sign gets longer.
 #[test]
 fn the_next_epoch_goes_on_from_the_stamp_of_the_stop_sign() {
-    let mut replica = boot(Recovered::default());
+    let mut replica = boot(RecoveredState::default());
     let old = ballot(1, 1, 2);
     promise(&mut replica, old);
     hear(
@@ -295,12 +295,12 @@ fn the_next_epoch_goes_on_from_the_stamp_of_the_stop_sign() {
 
 #[test]
 fn a_server_that_starts_again_followed_no_leader_of_an_earlier_epoch() {
-    let mut replica = boot(Recovered {
+    let mut replica = boot(RecoveredState {
         promised: Ballot::opening(Epoch::new(2)),
         membership: Some(next()),
         decided: Slot::new(2),
         followed: Some(ballot(1, 9, 3)),
-        ..Recovered::default()
+        ..RecoveredState::default()
     });
     let heard = heard_in_the_next_epoch(&mut replica);
     let whose = heard.map(|heard| heard.ballot);
@@ -310,11 +310,11 @@ fn a_server_that_starts_again_followed_no_leader_of_an_earlier_epoch() {
 /// Rule 29 relies on this. What a new server learned may not be on its disk yet.
 #[test]
 fn a_pong_tells_of_what_is_on_the_disk_alone() {
-    let mut replica = boot(Recovered::default());
+    let mut replica = boot(RecoveredState::default());
     let told = |replica: &mut Replica| {
         let ping = Message::Ping {
             round: 1,
-            beat: Beat::default(),
+            beat: LeaderBeat::default(),
             decided: Slot::new(2),
             mark: ConfigVersion::default(),
             digest: None,

@@ -26,7 +26,7 @@ fn a_disk_is_slow_only_beside_a_much_faster_one() {
 fn a_server_that_is_low_on_space_or_stops_or_hears_too_few_is_not_fit() {
     assert!(fit(1).is_fit());
     let low = Fitness {
-        space: Space::Low,
+        space: DiskSpace::Low,
         ..fit(1)
     };
     let stops = Fitness {
@@ -38,7 +38,7 @@ fn a_server_that_is_low_on_space_or_stops_or_hears_too_few_is_not_fit() {
 
 #[test]
 fn one_slow_sync_is_no_slow_disk_but_many_are() {
-    let mut pace = DiskPace::default();
+    let mut pace = DiskLatency::default();
     for (record, start) in (1..).zip((0..).step_by(200)).take(20) {
         pace.appended(RecordNo::new(record), at(start));
         pace.durable(RecordNo::new(record), at(start + 100));
@@ -51,7 +51,7 @@ fn one_slow_sync_is_no_slow_disk_but_many_are() {
 
 #[test]
 fn a_disk_that_hangs_counts_by_how_long_it_does() {
-    let mut pace = DiskPace::default();
+    let mut pace = DiskLatency::default();
     pace.appended(RecordNo::new(1), at(0));
     pace.appended(RecordNo::new(2), at(900));
     assert!(!pace.hangs(at(200)));

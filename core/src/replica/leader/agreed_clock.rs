@@ -25,7 +25,7 @@ const BEHIND: Duration = Duration::from_secs(1);
 
 /// The clock of a voter, as the leader heard it since its election.
 #[derive(Clone, Copy, Debug)]
-struct Voter {
+struct VoterClock {
     /// What the voter's clock showed when agreed time was `anchor`.
     anchor_ns: u64,
     anchor: ClusterTime,
@@ -35,7 +35,7 @@ struct Voter {
     asked: HostTime,
 }
 
-impl Voter {
+impl VoterClock {
     /// Agreed time according to this clock.
     fn says(&self, now: HostTime) -> ClusterTime {
         let passed = Duration::from_nanos(self.clock_ns.saturating_sub(self.anchor_ns));
@@ -64,7 +64,7 @@ pub(in crate::replica) struct AgreedClock {
     /// The agreed time that the voters' clocks allowed at the host's time `judged`.
     allowed: ClusterTime,
     judged: HostTime,
-    voters: BTreeMap<NodeId, Voter>,
+    voters: BTreeMap<NodeId, VoterClock>,
 }
 
 impl AgreedClock {
@@ -115,7 +115,7 @@ impl AgreedClock {
             voter.asked = asked;
             return;
         }
-        let mut voter = Voter {
+        let mut voter = VoterClock {
             anchor_ns: clock_ns,
             anchor: value,
             clock_ns,

@@ -3,7 +3,7 @@
 //! Fewer and larger entries save messages and syncs on all servers. But a command may wait for a round trip
 //! more, so this is only for followers that answer about as fast as a disk syncs.
 
-use super::Leading;
+use super::LeaderState;
 use crate::base::limits::ENTRY_COST_MAX;
 use crate::base::time::HostTime;
 use core::time::Duration;
@@ -18,13 +18,13 @@ const COMMANDS_MIN: usize = 4;
 const AGING: u32 = 64;
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Gathering {
+pub(super) struct BatchingStats {
     /// The shortest recent time from a proposal to its decision. Load lengthens the mean, but not this.
     shortest: Option<Duration>,
     is_loaded: bool,
 }
 
-impl Gathering {
+impl BatchingStats {
     pub(super) const fn on_proposed(&mut self, commands: usize) {
         self.is_loaded = commands >= COMMANDS_MIN;
     }
@@ -35,7 +35,7 @@ impl Gathering {
     }
 }
 
-impl Leading {
+impl LeaderState {
     /// Until when the waiting commands are gathered, if that is after `now`.
     pub(in crate::replica) fn gathers_until(&self, now: HostTime) -> Option<HostTime> {
         let is_near = self.gathering.shortest.is_some_and(|took| took < NEAR);

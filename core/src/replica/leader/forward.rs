@@ -1,9 +1,9 @@
 //! Forwards proposals to the leader, so that any server takes any request.
 
-use super::{LaneAndCost, Leading};
+use super::{LaneAndCost, LeaderState};
 use crate::base::ids::NodeId;
 use crate::base::limits::{LEADER_SILENCE, PROPOSALS_MAX};
-use crate::replica::message::{Message, Proposal, Refused};
+use crate::replica::message::{Message, Proposal, ProposalRefusal};
 use crate::replica::{Effect, Replica, Role};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -43,7 +43,7 @@ impl Replica {
             self.enqueue(from, proposals);
         } else {
             let numbers = proposals.iter().map(|proposal| proposal.number).collect();
-            self.refuse(from, numbers, Refused::NotLeader, out);
+            self.refuse(from, numbers, ProposalRefusal::NotLeader, out);
         }
     }
 
@@ -60,12 +60,18 @@ impl Replica {
     pub(super) fn sort_proposals(&mut self, lane_and_cost: LaneAndCost<'_>, out: &mut Vec<Effect>) {
         if let Role::Leading(leading) = &mut self.role {
             let refused = leading.queue.sort(lane_and_cost, self.bounds.proposals);
-            self.refuse_each(refused.into_iter(), Refused::Busy, out);
+            self.refuse_each(refused.into_iter(), ProposalRefusal::Busy, out);
         }
     }
 
     /// Tells `to`, a peer or this server itself, that its proposals `numbers` were not appended.
-    pub fn refuse(&self, to: NodeId, numbers: Vec<u64>, reason: Refused, out: &mut Vec<Effect>) {
+    pub fn refuse(
+        &self,
+        to: NodeId,
+        numbers: Vec<u64>,
+        reason: ProposalRefusal,
+        out: &mut Vec<Effect>,
+    ) {
         out.push(if to == self.config.me() {
             Effect::Refused { numbers, reason }
         } else {
@@ -74,14 +80,18 @@ impl Replica {
     }
 
     /// Refuses all proposals that never got a slot.
-    pub(in crate::replica) fn refuse_all(&self, leading: Leading, out: &mut Vec<Effect>) {
-        self.refuse_each(leading.queue.into_waiting(), Refused::NotLeader, out);
+    pub(in crate::replica) fn refuse_all(&self, leading: LeaderState, out: &mut Vec<Effect>) {
+        self.refuse_each(
+            leading.queue.into_waiting(),
+            ProposalRefusal::NotLeader,
+            out,
+        );
     }
 
     fn refuse_each(
         &self,
         proposals: impl Iterator<Item = (NodeId, Proposal)>,
-        reason: Refused,
+        reason: ProposalRefusal,
         out: &mut Vec<Effect>,
     ) {
         let mut numbers: BTreeMap<NodeId, Vec<u64>> = BTreeMap::new();

@@ -14,7 +14,7 @@
 //! Two servers that each hear a majority have a neighbour in common, so one step is enough. The
 //! leader waits before it starts an election, because the promise may belong to one that should win.
 
-use super::Leading;
+use super::LeaderState;
 use crate::base::ids::Ballot;
 use crate::base::limits::{ELECTION_TIMEOUT, PING_INTERVAL};
 use crate::base::time::HostTime;
@@ -32,23 +32,23 @@ const OVER: Duration = PING_INTERVAL.saturating_mul(4);
 /// A higher promise than the leader's ballot, since when it is reported, and when it was reported
 /// last.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Outranked {
+pub(super) struct HigherPromise {
     since: HostTime,
     heard_at: HostTime,
 }
 
-impl Leading {
+impl LeaderState {
     /// Notes a promise, reported by the voter itself or by a follower.
     pub(in crate::replica) fn hear_promise(&mut self, promised: Ballot, now: HostTime) {
         if promised <= self.ballot || promised.epoch != self.ballot.epoch {
             return;
         }
-        let goes_on = |known: &Outranked| now.since(known.heard_at) < OVER;
+        let goes_on = |known: &HigherPromise| now.since(known.heard_at) < OVER;
         let since = self
             .outranked
             .filter(goes_on)
             .map_or(now, |known| known.since);
-        self.outranked = Some(Outranked {
+        self.outranked = Some(HigherPromise {
             since,
             heard_at: now,
         });
@@ -57,7 +57,7 @@ impl Leading {
     /// Whether a promise above this ballot keeps a voter from following. A promise that belongs to
     /// an ongoing election does not count, so a majority must have confirmed this ballot since.
     fn is_outranked(&self, now: HostTime) -> bool {
-        let keeps = |known: Outranked| {
+        let keeps = |known: HigherPromise| {
             now.since(known.heard_at) < OVER
                 && now.since(known.since) >= PATIENCE
                 && self.clock.confirmed() > known.since

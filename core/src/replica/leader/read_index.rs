@@ -12,7 +12,7 @@ use alloc::vec::Vec;
 
 /// The server that asked for a read, this one or a follower, and its number for the read.
 #[derive(Clone, Copy, Debug)]
-struct Asked {
+struct ReadOrigin {
     by: NodeId,
     nonce: u64,
 }
@@ -21,12 +21,12 @@ struct Asked {
 struct PendingRead {
     round: u64,
     slot: Slot,
-    asked: Asked,
+    asked: ReadOrigin,
 }
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::replica) struct ReadQueue {
-    fresh: Vec<Asked>,
+    fresh: Vec<ReadOrigin>,
     waiting: VecDeque<PendingRead>,
 }
 
@@ -38,7 +38,7 @@ impl ReadQueue {
 
     /// Adds a read. If there are `most` already, it is dropped, and the server that asked repeats
     /// it.
-    fn add(&mut self, asked: Asked, most: usize) {
+    fn add(&mut self, asked: ReadOrigin, most: usize) {
         if self.len() < most {
             self.fresh.push(asked);
         }
@@ -55,7 +55,7 @@ impl Replica {
     pub fn read(&mut self, nonce: u64, out: &mut Vec<Effect>) {
         if self.leads_a_quorum() {
             let by = self.config.me();
-            self.reads.add(Asked { by, nonce }, self.bounds.reads);
+            self.reads.add(ReadOrigin { by, nonce }, self.bounds.reads);
         } else if let Some(to) = self.leader() {
             out.push(Effect::send(to, Message::ReadIndex { nonce }));
         }
@@ -63,7 +63,8 @@ impl Replica {
 
     pub(in crate::replica) fn on_read_index(&mut self, from: NodeId, nonce: u64) {
         if self.leads_a_quorum() {
-            self.reads.add(Asked { by: from, nonce }, self.bounds.reads);
+            self.reads
+                .add(ReadOrigin { by: from, nonce }, self.bounds.reads);
         }
     }
 

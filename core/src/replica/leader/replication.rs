@@ -1,10 +1,10 @@
 //! Sends proposed entries to the followers and counts their acknowledgements.
 
-use super::Leading;
+use super::LeaderState;
 use crate::base::ids::{Ballot, NodeId, Slot};
 use crate::base::time::HostTime;
 use crate::entry::Entry;
-use crate::replica::fitness::Space;
+use crate::replica::fitness::DiskSpace;
 use crate::replica::log::MemoryLog;
 use crate::replica::message::Message;
 use crate::replica::{Effect, Replica, Role};
@@ -24,7 +24,7 @@ const STALLED: Duration = Duration::from_millis(120);
 
 /// A follower's progress, as the leader knows it.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Progress {
+pub(super) struct FollowerProgress {
     /// The next slot to send.
     next: Slot,
     /// The slot up to which the follower has accepted and stored everything under this ballot.
@@ -42,7 +42,7 @@ pub(super) struct Progress {
     moved_at: HostTime,
 }
 
-impl Leading {
+impl LeaderState {
     /// How many slots `peer` has not acknowledged. `None` for a peer that lost data or is unknown.
     pub(in crate::replica) fn lag(&self, peer: NodeId) -> Option<u64> {
         let progress = self.progress.get(&peer)?;
@@ -168,7 +168,7 @@ impl Replica {
         } else if self.now.since(progress.moved_at) >= STALLED {
             progress.moved_at = self.now;
             let peer = self.peers.get(&from);
-            if peer.is_some_and(|peer| peer.fitness.space == Space::Full) {
+            if peer.is_some_and(|peer| peer.fitness.space == DiskSpace::Full) {
                 return; // it would accept nothing
             }
             // This is the leader's guess. It does not know what the follower has, least of all
@@ -188,7 +188,7 @@ impl Replica {
     }
 }
 
-impl Progress {
+impl FollowerProgress {
     pub(super) fn from(next: Slot) -> Self {
         Self {
             next,

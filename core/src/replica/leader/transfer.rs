@@ -20,7 +20,7 @@ pub(in crate::replica) use leader_history::LeaderHistory;
 use crate::base::ids::{Ballot, NodeId};
 use crate::base::limits::{DISK_PATIENCE, ELECTION_TIMEOUT, OPEN_SLOTS_MAX, PING_INTERVAL};
 use crate::base::time::HostTime;
-use crate::replica::fitness::Space;
+use crate::replica::fitness::DiskSpace;
 use crate::replica::message::Message;
 use crate::replica::{Effect, Peer, Replica, Role};
 use alloc::vec::Vec;
@@ -39,7 +39,7 @@ const SETTLE_URGENT: Duration = Duration::from_millis(500);
 
 /// The reason for a leader transfer.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Why {
+pub enum TransferReason {
     /// The operator asked for it.
     Asked,
     /// The leader is about to stop.
@@ -79,7 +79,7 @@ impl Replica {
                 None => self.best(|_| true),
             };
             match found.map(|(node, _)| node) {
-                Some(successor) => self.hand_over(successor, Why::Asked, out),
+                Some(successor) => self.hand_over(successor, TransferReason::Asked, out),
                 None => out.push(Effect::KeepsLeading { to }),
             }
         } else if let Some(leader) = self.leader() {
@@ -94,7 +94,7 @@ impl Replica {
         self.stops = true;
         if self.leads() {
             match self.last_successor() {
-                Some(successor) => self.hand_over(successor, Why::Stops, out),
+                Some(successor) => self.hand_over(successor, TransferReason::Stops, out),
                 None => out.push(Effect::KeepsLeading { to: None }),
             }
         }
@@ -112,7 +112,7 @@ impl Replica {
         let off = off.into_iter();
         out.extend(off.map(|(node, ahead_ms)| Effect::ClockOff { node, ahead_ms }));
         if is_mine && let Some((successor, _)) = self.best(|_| true) {
-            self.hand_over(successor, Why::Clock, out);
+            self.hand_over(successor, TransferReason::Clock, out);
         }
     }
 
@@ -156,7 +156,7 @@ impl Replica {
         best.or_else(|| self.successors().next().map(|(successor, _)| successor))
     }
 
-    fn hand_over(&mut self, to: NodeId, why: Why, out: &mut Vec<Effect>) {
+    fn hand_over(&mut self, to: NodeId, why: TransferReason, out: &mut Vec<Effect>) {
         let until = self.now.plus(PATIENCE);
         let Role::Leading(leading) = &mut self.role else {
             return;
@@ -221,19 +221,23 @@ impl Replica {
         }
     }
 
-    fn better_leader(&self, settled: bool) -> Option<(NodeId, Why)> {
+    fn better_leader(&self, settled: bool) -> Option<(NodeId, TransferReason)> {
         let mine = self.fitness();
-        if (self.stops || mine.space != Space::Enough)
+        if (self.stops || mine.space != DiskSpace::Enough)
             && let Some(successor) = self.last_successor()
         {
-            let why = if self.stops { Why::Stops } else { Why::Space };
+            let why = if self.stops {
+                TransferReason::Stops
+            } else {
+                TransferReason::Space
+            };
             return Some((successor, why));
         }
         if self.config.drains(self.config.me())
             && let Some((successor, _)) = self.best(|_| true)
             && (settled || !self.leader_history.failed_lately(successor, self.now))
         {
-            return Some((successor, Why::Drains));
+            return Some((successor, TransferReason::Drains));
         }
         let faster = |peer: &Peer| mine.is_slow_beside(peer.fitness);
         // If all disks become slow together, the last pongs do not show it yet. So the successor must
@@ -242,11 +246,11 @@ impl Replica {
         if let Some((successor, _)) = self.best(faster)
             && (!needs_proof || self.role.leading()?.lag(successor) == Some(0))
         {
-            return Some((successor, Why::Disk));
+            return Some((successor, TransferReason::Disk));
         }
         let best = self.best(|peer| !peer.fitness.is_slow_beside(mine))?.0;
         let is_nearer = self.prefers(best) && !self.prefers(self.config.me());
-        (settled && is_nearer).then_some((best, Why::Location))
+        (settled && is_nearer).then_some((best, TransferReason::Location))
     }
 
     /// Tells the successor to take over once it has everything. Repeats the message with each ping

@@ -20,32 +20,32 @@ fn entry(text: &str) -> Entry {
     Entry::new(EntryKind::Batch, ClusterTime::from_nanos(5), &[command])
 }
 
-fn report(slot: u64, round: u64, text: &str) -> Report {
-    Report {
+fn report(slot: u64, round: u64, text: &str) -> AcceptedReport {
+    AcceptedReport {
         slot: Slot::new(slot),
         ballot: ballot(round),
         entry: entry(text),
     }
 }
 
-fn whole(decided: u64, reports: Vec<Report>) -> PromisePart {
+fn whole(decided: u64, reports: Vec<AcceptedReport>) -> PromisePart {
     piece(1, None, decided, reports)
 }
 
-fn heard(round: u64, stamp: u64) -> TimeHeard {
-    TimeHeard {
+fn heard(round: u64, stamp: u64) -> ObservedTime {
+    ObservedTime {
         ballot: ballot(round),
         stamp: ClusterTime::from_nanos(stamp),
     }
 }
 
-fn piece(first: u64, next: Option<u64>, decided: u64, reports: Vec<Report>) -> PromisePart {
+fn piece(first: u64, next: Option<u64>, decided: u64, reports: Vec<AcceptedReport>) -> PromisePart {
     PromisePart {
         first: Slot::new(first),
         next: next.map(Slot::new),
         decided: Slot::new(decided),
         heard: heard(1, 3),
-        started: Start::default(),
+        started: LeadershipStart::default(),
         reports,
     }
 }
@@ -189,7 +189,7 @@ fn what_a_deposed_leader_wrote_above_the_next_ones_start_is_void() {
     let two = |started: u64| {
         let deposed = whole(4, vec![report(5, 1, "alone"), report(6, 1, "alone too")]);
         let later = PromisePart {
-            started: Start {
+            started: LeadershipStart {
                 ballot: ballot(2),
                 slot: Slot::new(started),
             },
@@ -204,7 +204,7 @@ fn what_a_deposed_leader_wrote_above_the_next_ones_start_is_void() {
     }
     // Decided entries after a gap are reported under the promised ballot, whichever leader started
     // since.
-    let started = Start {
+    let started = LeadershipStart {
         ballot: ballot(10),
         slot: Slot::new(5),
     };
@@ -276,7 +276,7 @@ fn phase_1_ends_at_a_stop_sign() {
         ClusterTime::ZERO,
         &[next.unwrap().encode()],
     );
-    let stopped = Report {
+    let stopped = AcceptedReport {
         entry: sign,
         ..report(1, 2, "")
     };

@@ -13,7 +13,7 @@ use alloc::vec::Vec;
 
 /// The snapshot that one peer fetches.
 #[derive(Clone, Copy, Debug)]
-struct Pin {
+struct SnapshotPin {
     id: SnapshotId,
     chunks: u32,
     /// When the peer last asked for a chunk, or for entries after the snapshot.
@@ -24,15 +24,15 @@ struct Pin {
 
 /// The snapshot that each peer fetches, at most one per peer.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Pins(BTreeMap<NodeId, Pin>);
+pub(super) struct SnapshotPins(BTreeMap<NodeId, SnapshotPin>);
 
-impl Pins {
+impl SnapshotPins {
     /// Notes that `peer` asks for a chunk of a snapshot that this server has.
     pub(super) fn on_get(&mut self, peer: NodeId, id: SnapshotId, chunks: u32, now: HostTime) {
         let newer = self.0.get(&peer).filter(|pin| pin.id == id);
         let newer = newer.map_or(0, |pin| pin.newer);
         let asked_at = now;
-        let pin = Pin {
+        let pin = SnapshotPin {
             id,
             chunks,
             asked_at,
@@ -62,7 +62,7 @@ impl Pins {
 
     /// Releases snapshots that no peer has asked for lately.
     pub(super) fn expire(&mut self, now: HostTime) {
-        let is_wanted = |pin: &Pin| now.since(pin.asked_at) < PIN_PATIENCE;
+        let is_wanted = |pin: &SnapshotPin| now.since(pin.asked_at) < PIN_PATIENCE;
         self.0.retain(|_, pin| is_wanted(pin));
     }
 

@@ -5,8 +5,8 @@ use super::*;
 use crate::base::ids::{Ballot, Boot, ClusterId, Round, Seed};
 use crate::base::limits::PIN_NEWER_MAX;
 use crate::config::{Config, Member, Membership};
-use crate::replica::Until;
-use crate::replica::record::Recovered;
+use crate::replica::DurabilityBarrier;
+use crate::replica::record::RecoveredState;
 use alloc::vec;
 use core::time::Duration;
 
@@ -37,10 +37,10 @@ fn replica(me: u64, decided: u64) -> Replica {
     };
     let members = (1..=3).map(member).collect();
     let config = Config::new(ClusterId([9; 16]), node(me), members).unwrap();
-    let recovered = Recovered {
+    let recovered = RecoveredState {
         boot: Boot::new(1),
         decided: Slot::new(decided),
-        ..Recovered::default()
+        ..RecoveredState::default()
     };
     Replica::boot(config, recovered, Seed::new(me), Bytes::new(), at_ms(0))
 }
@@ -336,7 +336,7 @@ fn a_server_that_is_low_on_space_keeps_nothing_for_others() {
     let mut source = replica(2, 200);
     make(&mut source, 89..91);
     let get = || Message::SnapshotGet { id: ID, index: 0 };
-    for space in [Space::Low, Space::Full] {
+    for space in [DiskSpace::Low, DiskSpace::Full] {
         hear(&mut source, 1, 1, get());
         assert_eq!(source.pinned(), [ID]);
         source.on_space(space);
@@ -344,7 +344,7 @@ fn a_server_that_is_low_on_space_keeps_nothing_for_others() {
         let out = hear(&mut source, 2, 1, get());
         assert!(matches!(out[..], [Effect::LoadChunk { .. }]), "as long as");
         assert_eq!(make(&mut source, 90..91), [], "it is there anyway");
-        source.on_space(Space::Enough);
+        source.on_space(DiskSpace::Enough);
     }
 }
 
@@ -397,7 +397,7 @@ fn only_what_is_durable_is_offered_and_given() {
     let expected = Effect::Send {
         to: peer,
         message: offer(snapshot(99, 2), 3),
-        until: Until::Now,
+        until: DurabilityBarrier::Now,
     };
     assert_eq!(gone, [expected], "another one instead");
     // The newest one is not offered either once it is lost.
@@ -442,7 +442,10 @@ fn an_install_jumps_the_log_and_is_acknowledged_through_the_disk() {
         } => Some((*upto, *until)),
         _ => None,
     });
-    assert_eq!(acked, Some((ID.slot, Until::Record(learner.records().0))));
+    assert_eq!(
+        acked,
+        Some((ID.slot, DurabilityBarrier::Record(learner.records().0)))
+    );
 }
 
 #[test]

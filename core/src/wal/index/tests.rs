@@ -4,9 +4,9 @@ use super::*;
 use crate::base::ids::{RecordNo, Seed};
 use crate::base::rng::Rng;
 use crate::replica::record::Record;
-use crate::wal::testing::{Image, Log, accepted, entry};
+use crate::wal::testing::{DiskImage, WrittenLog, accepted, entry};
 
-fn load(image: &Image, index: &SlotIndex, from: u64, upto: u64) -> (Vec<Entry>, u64) {
+fn load(image: &DiskImage, index: &SlotIndex, from: u64, upto: u64) -> (Vec<Entry>, u64) {
     let mut plan = index.plan(Slot::new(from), Slot::new(upto));
     let mut read = 0;
     while let Some(piece) = plan.next_piece() {
@@ -20,9 +20,9 @@ fn load(image: &Image, index: &SlotIndex, from: u64, upto: u64) -> (Vec<Entry>, 
 
 /// A log of `slots` slots, some of them accepted twice or learned as decided, in pieces of every
 /// kind.
-fn log(slots: u64, size: u64) -> Log {
+fn log(slots: u64, size: u64) -> WrittenLog {
     let mut rng = Rng::new(Seed::new(slots));
-    let mut log = Log::new();
+    let mut log = WrittenLog::new();
     for slot in 1..=slots {
         let again = slot.saturating_sub(rng.below(6)).max(1);
         for (slot, round) in [
@@ -99,7 +99,7 @@ fn a_log_is_replayed_in_bounded_pieces() {
 /// A load delays the event loop of its server, so it reads little more than it returns.
 #[test]
 fn a_load_reads_what_it_gives() {
-    let mut log = Log::new();
+    let mut log = WrittenLog::new();
     for slot in 1..=3000 {
         log.append(accepted(3, slot, entry(slot, 1, 900)));
         if slot % 20 == 0 {
@@ -145,12 +145,12 @@ fn a_piece_that_rotted_is_named() {
         (damage.segment, damage.offset),
         (piece.segment, piece.offset)
     );
-    assert!(matches!(damage.problem, Problem::Chain { .. }));
+    assert!(matches!(damage.problem, DamageKind::Chain { .. }));
 }
 
 #[test]
 fn an_empty_log_has_nothing() {
-    let mut log = Log::new();
+    let mut log = WrittenLog::new();
     log.trail();
     assert_eq!(load(&log.image, log.writer.index(), 1, 10), (Vec::new(), 0));
     let record = Record::DecidedHint { upto: Slot::new(0) };

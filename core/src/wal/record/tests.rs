@@ -86,28 +86,28 @@ fn a_record_is_refused_where_it_does_not_belong() {
     let other = identity().seed(SegmentNo::new(2));
     assert!(matches!(
         read(0x1000, other, 0x1234_5678),
-        Some(Problem::HeadCrc { .. })
+        Some(DamageKind::HeadCrc { .. })
     ));
     assert!(matches!(
         read(0x2000, seed, 0x1234_5678),
-        Some(Problem::Misplaced { .. })
+        Some(DamageKind::Misplaced { .. })
     ));
     assert!(matches!(
         read(0x1000, seed, 0x1234_5679),
-        Some(Problem::Chain { .. })
+        Some(DamageKind::Chain { .. })
     ));
     let short = record_at(&bytes[..87], 0, Lsn::new(0x1000), seed, 0x1234_5678).err();
-    assert_eq!(short, Some(Problem::Length { len: 88, room: 87 }));
+    assert_eq!(short, Some(DamageKind::Length { len: 88, room: 87 }));
     let short = record_at(&bytes[..79], 0, Lsn::new(0x1000), seed, 0x1234_5678).err();
-    assert_eq!(short, Some(Problem::Length { len: 80, room: 79 }));
+    assert_eq!(short, Some(DamageKind::Length { len: 80, room: 79 }));
 }
 
 #[test]
 fn what_a_later_version_wrote_is_named() {
     let mut bytes = head().bytes(0);
     for (at, value, problem) in [
-        (6, 2, Problem::Version { found: 2 }),
-        (4, 9, Problem::Kind { found: 9 }),
+        (6, 2, DamageKind::Version { found: 2 }),
+        (4, 9, DamageKind::Kind { found: 9 }),
     ] {
         let before = bytes[at];
         bytes[at] = value;

@@ -1,9 +1,9 @@
 //! Reads one group, or decides why it cannot be read.
 
-use super::Verdict;
+use super::TailVerdict;
 use crate::base::ids::{Lsn, SegmentNo, Slot};
 use crate::wal::bytes::{is_zero, part, u64_of, written_end};
-use crate::wal::damage::{Damage, Problem, check_field};
+use crate::wal::damage::{DamageKind, LogDamage, check_field};
 use crate::wal::record::{ALIGN, CheckedRecord, HEAD_BYTES, RecordKind, head_at, record_at};
 use crate::wal::seal::{Seal, SealEntry};
 use crate::wal::{ATOM_BYTES, SECTOR_BYTES};
@@ -23,8 +23,13 @@ impl Segment<'_> {
         Lsn::new(self.first.get() + u64_of(offset))
     }
 
-    pub(super) fn damage(&self, offset: usize, slot: Option<Slot>, problem: Problem) -> Damage {
-        Damage {
+    pub(super) fn damage(
+        &self,
+        offset: usize,
+        slot: Option<Slot>,
+        problem: DamageKind,
+    ) -> LogDamage {
+        LogDamage {
             segment: self.number,
             offset: u64_of(offset),
             slot,
@@ -56,7 +61,7 @@ pub(super) struct IntactGroup<'a> {
 #[derive(Debug)]
 pub(super) struct BrokenGroup {
     pub(super) at: usize,
-    pub(super) problem: Problem,
+    pub(super) problem: DamageKind,
 }
 
 /// Reads a group's records up to their seal.
@@ -93,7 +98,7 @@ pub(super) fn read<'a>(
     }
 }
 
-fn belongs(found: CheckedRecord<'_>, back: usize) -> Result<CheckedRecord<'_>, Problem> {
+fn belongs(found: CheckedRecord<'_>, back: usize) -> Result<CheckedRecord<'_>, DamageKind> {
     check_field("the replication group", 0, found.head.group.get().into())?;
     let what = "the way back to the group's start";
     check_field(what, u64_of(back), found.head.back.into())?;
@@ -107,25 +112,25 @@ fn fits(
     records: &[(usize, CheckedRecord<'_>)],
     seal: &Seal,
     end: usize,
-) -> Result<(), Problem> {
+) -> Result<(), DamageKind> {
     if !end.is_multiple_of(SECTOR_BYTES) {
-        return Err(Problem::Seal("it does not end where a sector ends"));
+        return Err(DamageKind::Seal("it does not end where a sector ends"));
     }
     if seal.group.start != segment.lsn(start.at) {
-        return Err(Problem::Seal("it seals a group that begins elsewhere"));
+        return Err(DamageKind::Seal("it seals a group that begins elsewhere"));
     }
     let sealed =
         |(_, found): &(usize, CheckedRecord<'_>)| SealEntry::of(&found.head, found.payload);
     let read = records.iter().map(sealed);
     if !read.eq(seal.group.records.iter().copied()) {
-        return Err(Problem::Seal("its list is not what stands before it"));
+        return Err(DamageKind::Seal("its list is not what stands before it"));
     }
     Ok(())
 }
 
 /// What is still readable in a broken group and after it.
 #[derive(Debug, Default)]
-struct Traces {
+struct GroupRemnants {
     /// The group's own seal, and the offset of its end.
     seal: Option<(Seal, usize)>,
     /// The next group's seal, which repeats this group's summary.
@@ -135,9 +140,9 @@ struct Traces {
 }
 
 /// Searches for records at every possible offset from `start` to `end`.
-fn traces(segment: &Segment<'_>, start: usize, end: usize) -> Traces {
+fn traces(segment: &Segment<'_>, start: usize, end: usize) -> GroupRemnants {
     let group = segment.lsn(start);
-    let mut traces = Traces::default();
+    let mut traces = GroupRemnants::default();
     for at in (start..end).step_by(ALIGN) {
         // This is cheaper than a checksum at every offset.
         let lsn = segment.lsn(at).get().to_le_bytes();
@@ -172,7 +177,7 @@ pub(super) fn judge(
     segment: &Segment<'_>,
     start: GroupStart,
     broken: BrokenGroup,
-) -> Result<Verdict, Damage> {
+) -> Result<TailVerdict, LogDamage> {
     let bytes = segment.bytes;
     let written = written_end(bytes, start.at);
     let traces = traces(segment, start.at, written);
@@ -180,13 +185,13 @@ pub(super) fn judge(
         None
     } else if is_zero(part(bytes, start.at, start.at + 8)) {
         // The first eight bytes are stored last, so the group was only partly stored.
-        Some(Verdict::Torn)
+        Some(TailVerdict::Torn)
     } else if let Some((seal, end)) = &traces.seal {
         let atoms = part(bytes, start.at, *end).chunks(ATOM_BYTES).enumerate();
         let torn = atoms
             .filter(|(index, _)| !seal.group.allows_zero(*index))
             .any(|(_, atom)| is_zero(atom));
-        (torn && written <= *end).then_some(Verdict::Torn)
+        (torn && written <= *end).then_some(TailVerdict::Torn)
     } else {
         unsealed(segment, start, broken.at, written)
     };
@@ -204,13 +209,13 @@ fn unsealed(
     start: GroupStart,
     at: usize,
     written: usize,
-) -> Option<Verdict> {
+) -> Option<TailVerdict> {
     let bytes = segment.bytes;
     if at >= written || is_zero(part(bytes, at, written)) {
         return Some(if at > start.records {
-            Verdict::Unsealed
+            TailVerdict::Unsealed
         } else {
-            Verdict::Torn
+            TailVerdict::Torn
         });
     }
     let atom = at - at % ATOM_BYTES;
@@ -218,11 +223,11 @@ fn unsealed(
     let cut = !written.is_multiple_of(SECTOR_BYTES) || at + HEAD_BYTES > written;
     let longer = head_at(bytes, at, segment.first, segment.seed)
         .is_ok_and(|head| at + head.record_bytes() > written);
-    (missing || cut || longer).then_some(Verdict::Torn)
+    (missing || cut || longer).then_some(TailVerdict::Torn)
 }
 
 /// The slot of the damaged record, if a seal or the record's header still names it.
-fn slot_of(segment: &Segment<'_>, start: usize, at: usize, traces: &Traces) -> Option<Slot> {
+fn slot_of(segment: &Segment<'_>, start: usize, at: usize, traces: &GroupRemnants) -> Option<Slot> {
     let own = traces.seal.as_ref().map(|(seal, _)| &seal.group);
     let repeated = traces.next.as_ref().map(|seal| &seal.before);
     if let Some(summary) = own.or(repeated) {

@@ -2,10 +2,10 @@
 
 use crate::base::hash::hash64;
 use crate::base::ids::{Ballot, Slot};
-use crate::entry::{self, Entry, Start};
-use crate::replica::record::{Recovered, RecoveredEntry};
+use crate::entry::{self, Entry, LeadershipStart};
+use crate::replica::record::{RecoveredEntry, RecoveredState};
 use crate::wal::bytes::u64_of;
-use crate::wal::damage::{Damage, Problem};
+use crate::wal::damage::{DamageKind, LogDamage};
 use crate::wal::index::outranks;
 use crate::wal::record::{CheckedRecord, RecordKind};
 use crate::wal::superblock::Superblock;
@@ -14,21 +14,21 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 
 #[derive(Debug)]
-struct Winner {
+struct SlotRecord {
     ballot: Option<Ballot>,
     hash: u64,
     payload: Bytes,
-    place: Damage,
+    place: LogDamage,
 }
 
 /// The record that counts for each slot above the last hint. Lower slots stay in the log or in the
 /// snapshot.
 #[derive(Debug, Default)]
-pub(super) struct Winners {
+pub(super) struct SlotRecords {
     decided: Slot,
-    open: BTreeMap<Slot, Winner>,
+    open: BTreeMap<Slot, SlotRecord>,
     /// The latest leader whose `LeaderStart` is in the log, decided or not.
-    started: Start,
+    started: LeadershipStart,
     /// The highest ballot of all accepts, decided or not. It is also the ballot of the last accept,
     /// since none is accepted below the promise.
     followed: Option<Ballot>,
@@ -36,7 +36,7 @@ pub(super) struct Winners {
     bytes: u64,
 }
 
-impl Winners {
+impl SlotRecords {
     /// Starts above `floor`. Every slot up to there is decided, because a snapshot covers it.
     pub(super) fn above(floor: Slot) -> Self {
         Self {
@@ -46,7 +46,11 @@ impl Winners {
     }
 
     /// Adds a record. `place` is its position, in case its entry proves to be damaged.
-    pub(super) fn see(&mut self, found: &CheckedRecord<'_>, place: Damage) -> Result<(), Problem> {
+    pub(super) fn see(
+        &mut self,
+        found: &CheckedRecord<'_>,
+        place: LogDamage,
+    ) -> Result<(), DamageKind> {
         match found.head.kind {
             RecordKind::Accepted => self.offer(Some(found.head.ballot), found, place),
             RecordKind::Decided => self.offer(None, found, place),
@@ -59,8 +63,8 @@ impl Winners {
         &mut self,
         ballot: Option<Ballot>,
         found: &CheckedRecord<'_>,
-        place: Damage,
-    ) -> Result<(), Problem> {
+        place: LogDamage,
+    ) -> Result<(), DamageKind> {
         let slot = found.head.slot;
         self.followed = self.followed.max(ballot);
         let start = entry::start_in(found.payload, slot);
@@ -72,7 +76,7 @@ impl Winners {
         let hash = hash64(found.payload);
         if let Some(known) = self.open.get(&slot) {
             if known.ballot == ballot && known.hash != hash {
-                return Err(Problem::TwoValues {
+                return Err(DamageKind::TwoValues {
                     ballot: ballot.unwrap_or(Ballot::ZERO),
                     expected: known.hash,
                     found: hash,
@@ -82,7 +86,7 @@ impl Winners {
                 return Ok(());
             }
         }
-        let winner = Winner {
+        let winner = SlotRecord {
             ballot,
             hash,
             payload: Bytes::copy_from_slice(found.payload),
@@ -93,13 +97,13 @@ impl Winners {
     }
 
     /// Notes that every slot up to `upto` was decided with the value that the log holds for it.
-    fn decide(&mut self, upto: Slot) -> Result<(), Problem> {
+    fn decide(&mut self, upto: Slot) -> Result<(), DamageKind> {
         if upto <= self.decided {
             return Ok(());
         }
         let held = u64_of(self.open.range(..=upto).count());
         if held != upto.get() - self.decided.get() {
-            return Err(Problem::SlotMissing { upto });
+            return Err(DamageKind::SlotMissing { upto });
         }
         self.open = self.open.split_off(&upto.next());
         self.decided = upto;
@@ -107,11 +111,11 @@ impl Winners {
     }
 
     /// What the log and its superblock remember.
-    pub(super) fn finish(self, superblock: &Superblock) -> Result<Recovered, Damage> {
+    pub(super) fn finish(self, superblock: &Superblock) -> Result<RecoveredState, LogDamage> {
         let mut accepted = Vec::with_capacity(self.open.len());
         for (slot, winner) in self.open {
-            let entry = Entry::parse(winner.payload).map_err(|error| Damage {
-                problem: Problem::Entry(error),
+            let entry = Entry::parse(winner.payload).map_err(|error| LogDamage {
+                problem: DamageKind::Entry(error),
                 ..winner.place
             })?;
             accepted.push(RecoveredEntry {
@@ -120,7 +124,7 @@ impl Winners {
                 entry,
             });
         }
-        Ok(Recovered {
+        Ok(RecoveredState {
             boot: superblock.boot,
             promised: superblock.promised,
             membership: superblock.membership.clone(),

@@ -15,7 +15,7 @@ fn golden() -> Seal {
         ballot: ballot(7),
         hash: 0x1122_3344_5566_7788,
     };
-    let summary = |start, slot| Summary {
+    let summary = |start, slot| GroupSummary {
         start: Lsn::new(start),
         records: vec![sealed(slot)],
         zeros: vec![ZeroRun { first: 1, count: 2 }],
@@ -26,7 +26,7 @@ fn golden() -> Seal {
         through: RecordNo::new(33),
         group: summary(0x3000, 8),
         before: summary(0x2000, 7),
-        before_end: End {
+        before_end: GroupEnd {
             lsn: Lsn::new(0x3000),
             chain: 0xbeef,
         },
@@ -73,7 +73,9 @@ fn a_seal_with_absurd_counts_is_refused_before_anything_is_allocated() {
         bytes[..8].copy_from_slice(&check);
         assert_eq!(
             Seal::decode(&bytes),
-            Err(Problem::Seal("its lists have another length than it says"))
+            Err(DamageKind::Seal(
+                "its lists have another length than it says"
+            ))
         );
         bytes[at..at + 4].copy_from_slice(&before);
     }

@@ -11,7 +11,7 @@ fn golden() -> SegmentHeader {
         number: SegmentNo::new(2),
         bytes: 0x1_0000,
         first: Lsn::new(0x8000),
-        before: End {
+        before: GroupEnd {
             lsn: Lsn::new(0x7000),
             chain: 0xbeef,
         },
@@ -58,7 +58,7 @@ fn a_header_is_compared_field_by_field() {
         groups: 6,
         ..golden()
     };
-    let problem = Problem::Field(WrongField {
+    let problem = DamageKind::Field(WrongField {
         what: "the number of groups before",
         expected: 5,
         found: 6,

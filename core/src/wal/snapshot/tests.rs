@@ -7,8 +7,8 @@ use crate::wal::testing::hex;
 
 const CLUSTER: ClusterId = ClusterId(*b"0123456789abcdef");
 
-fn file(slot: u64, hash: u64, chunks: &[&[u8]]) -> (Vec<u8>, Contents) {
-    let (mut encoder, mut file) = Encoder::begin(CLUSTER, Slot::new(slot));
+fn file(slot: u64, hash: u64, chunks: &[&[u8]]) -> (Vec<u8>, ChunkIndex) {
+    let (mut encoder, mut file) = SnapshotEncoder::begin(CLUSTER, Slot::new(slot));
     for chunk in chunks {
         file.extend_from_slice(&encoder.chunk(chunk));
         file.extend_from_slice(chunk);
@@ -23,7 +23,7 @@ fn id(slot: u64, hash: u64) -> SnapshotId {
     SnapshotId { slot, hash }
 }
 
-fn read(id: SnapshotId, file: &[u8]) -> Result<(Vec<Vec<u8>>, Contents), SnapshotDamage> {
+fn read(id: SnapshotId, file: &[u8]) -> Result<(Vec<Vec<u8>>, ChunkIndex), SnapshotDamage> {
     let mut reader = SnapshotReader::new(CLUSTER, id, file.len() as u64);
     let (mut chunks, mut at) = (Vec::new(), 0);
     while !reader.is_done() {

@@ -18,7 +18,7 @@ impl File {
         self.0[at..at + write.bytes.len()].copy_from_slice(&write.bytes);
     }
 
-    fn all(mut self, pending: &Pending) -> Self {
+    fn all(mut self, pending: &PendingSuperblock) -> Self {
         pending.writes().iter().for_each(|write| self.write(write));
         self
     }
@@ -33,11 +33,11 @@ impl File {
         self.0[at..at + COPY_BYTES].fill(0xee);
     }
 
-    fn open(&self) -> Result<Pending, SuperblockError> {
+    fn open(&self) -> Result<PendingSuperblock, SuperblockError> {
         self.open_at(Duration::ZERO)
     }
 
-    fn open_at(&self, since_1970: Duration) -> Result<Pending, SuperblockError> {
+    fn open_at(&self, since_1970: Duration) -> Result<PendingSuperblock, SuperblockError> {
         open([0, 1, 2, 3].map(|copy| self.copy(copy)), since_1970)
     }
 
@@ -47,7 +47,7 @@ impl File {
 }
 
 /// A file that promised the ballots 1 to `round`.
-fn promised(round: u64) -> (File, Durable) {
+fn promised(round: u64) -> (File, DurableSuperblock) {
     let pending = format(identity(), Bytes::from_static(b"config"));
     let mut file = File::new().all(&pending);
     let mut durable = pending.done();

@@ -3,17 +3,17 @@
 
 use crate::base::ids::{RecordNo, Seed, SegmentNo, Slot};
 use crate::base::rng::Rng;
-use crate::replica::record::{Record, Recovered};
-use crate::wal::damage::{Damage, Problem};
-use crate::wal::recovery::{Floor, SnapshotMissing, Tail};
+use crate::replica::record::{Record, RecoveredState};
+use crate::wal::damage::{DamageKind, LogDamage};
+use crate::wal::recovery::{LogTail, SnapshotFloor, SnapshotMissing};
 use crate::wal::superblock::{Superblock, open};
-use crate::wal::testing::{Image, Log, Model, accepted, durable, entry, superblock};
+use crate::wal::testing::{DiskImage, LogModel, WrittenLog, accepted, durable, entry, superblock};
 use alloc::vec::Vec;
 use core::time::Duration;
 
 /// A log of `slots` slots, each accepted under ballot 1 and decided soon after.
-fn log_of(slots: u64, rng: &mut Rng) -> Log {
-    let mut log = Log::new();
+fn log_of(slots: u64, rng: &mut Rng) -> WrittenLog {
+    let mut log = WrittenLog::new();
     for slot in 1..=slots {
         let len = rng.below(3000) as usize;
         log.append(accepted(1, slot, entry(slot, 9, len)));
@@ -34,7 +34,7 @@ fn log_of(slots: u64, rng: &mut Rng) -> Log {
 }
 
 /// What a disk does: it writes the superblock first, and then removes the segments.
-fn truncate(log: &mut Log, upto: Slot) -> Superblock {
+fn truncate(log: &mut WrittenLog, upto: Slot) -> Superblock {
     let first = log.writer.first_needed(upto);
     let next = durable().truncate(first, upto).done();
     log.image.0.retain(|number, _| *number >= first);
@@ -45,13 +45,16 @@ fn truncate(log: &mut Log, upto: Slot) -> Superblock {
     superblock
 }
 
-fn recover(image: &Image, superblock: &Superblock, whole: u64) -> Result<Tail, Damage> {
+fn recover(image: &DiskImage, superblock: &Superblock, whole: u64) -> Result<LogTail, LogDamage> {
     let whole = Slot::new(whole);
-    image.recover_above(superblock, Floor::of(superblock, whole, whole).unwrap())
+    image.recover_above(
+        superblock,
+        SnapshotFloor::of(superblock, whole, whole).unwrap(),
+    )
 }
 
 /// Whether the recovered log matches the model above `floor`.
-fn says(recovered: &Recovered, model: &Model, floor: u64) -> bool {
+fn says(recovered: &RecoveredState, model: &LogModel, floor: u64) -> bool {
     let decided = model.decided().max(Slot::new(floor));
     let mut accepted = model.accepted();
     accepted.retain(|held| held.slot > decided);
@@ -59,7 +62,7 @@ fn says(recovered: &Recovered, model: &Model, floor: u64) -> bool {
 }
 
 /// Checks that every decided slot above `floor` is loaded as it was written.
-fn loads(log: &Log, floor: u64) {
+fn loads(log: &WrittenLog, floor: u64) {
     let mut next = Slot::new(floor + 1);
     while next <= log.model.decided() {
         let mut plan = log.writer.index().plan(next, log.model.decided());
@@ -142,7 +145,7 @@ fn only_segments_without_a_record_above_go() {
 /// The group that starts a segment may not be synced yet, so the log can't begin with it.
 #[test]
 fn a_segment_that_was_just_opened_is_not_the_first() {
-    let mut log = Log::new();
+    let mut log = WrittenLog::new();
     let mut slot = 0;
     while log.writer.segment() == SegmentNo::new(1) {
         slot += 1;
@@ -166,10 +169,10 @@ fn a_log_above_no_snapshot_is_refused_with_the_one_that_is_missing() {
             needed: Slot::new(40),
             found: whole,
         };
-        let floor = Floor::of(&superblock, whole, whole);
+        let floor = SnapshotFloor::of(&superblock, whole, whole);
         assert_eq!(floor.unwrap_err(), missing);
     }
-    assert!(Floor::of(&superblock, Slot::new(40), Slot::new(40)).is_ok());
+    assert!(SnapshotFloor::of(&superblock, Slot::new(40), Slot::new(40)).is_ok());
 }
 
 /// An older snapshot is not enough, even if the log continues from it. The newer one may have
@@ -181,14 +184,14 @@ fn a_snapshot_that_has_a_name_must_be_whole() {
         needed: Slot::new(30),
         found: Slot::new(10),
     };
-    let floor = Floor::of(&superblock, Slot::new(10), Slot::new(30));
+    let floor = SnapshotFloor::of(&superblock, Slot::new(10), Slot::new(30));
     assert_eq!(floor.unwrap_err(), missing);
 }
 
 /// By the log, some slots are decided that neither the log nor the snapshot has.
 #[test]
 fn a_hole_between_the_snapshot_and_what_is_decided_is_refused() {
-    let mut log = Log::new();
+    let mut log = WrittenLog::new();
     for slot in [1, 2, 3, 8, 9] {
         log.append(accepted(1, slot, entry(slot, 9, 10)));
     }
@@ -198,7 +201,7 @@ fn a_hole_between_the_snapshot_and_what_is_decided_is_refused() {
     for whole in [0, 3, 6] {
         let damage = recover(&log.image, &superblock, whole).unwrap_err();
         let upto = Slot::new(9);
-        assert_eq!(damage.problem, Problem::SlotMissing { upto }, "{whole}");
+        assert_eq!(damage.problem, DamageKind::SlotMissing { upto }, "{whole}");
     }
     for whole in [7, 9, 20] {
         let (recovered, _) = recover(&log.image, &superblock, whole).unwrap().done();
@@ -223,10 +226,10 @@ fn the_first_segment_that_is_left_is_believed_only_whole() {
     }
     // The first segment is never dropped as torn: the log was only truncated to it because it was
     // synced.
-    let mut only = Image::default();
+    let mut only = DiskImage::default();
     only.segment(first).fill(0);
     let damage = recover(&only, &superblock, 40).unwrap_err();
-    assert_eq!(damage.problem, Problem::Missing);
+    assert_eq!(damage.problem, DamageKind::Missing);
     only.store_atoms(&group, |atom| atom != 9);
     let damage = recover(&only, &superblock, 40).unwrap_err();
     assert_eq!(damage.segment, first);
@@ -234,7 +237,10 @@ fn the_first_segment_that_is_left_is_believed_only_whole() {
     let mut without = log.image.clone();
     without.0.remove(&first);
     let damage = recover(&without, &superblock, 40).unwrap_err();
-    assert_eq!((damage.segment, damage.problem), (first, Problem::Missing));
+    assert_eq!(
+        (damage.segment, damage.problem),
+        (first, DamageKind::Missing)
+    );
     let mut later = superblock.clone();
     later.first_segment = first.next();
     let moved = log.image.0.remove(&first).unwrap();

@@ -3,7 +3,7 @@
 use super::*;
 use crate::base::hash::hash64;
 use crate::entry::Entry;
-use crate::wal::testing::{Log, SIZES, accepted, entry, hex, writer};
+use crate::wal::testing::{SIZES, WrittenLog, accepted, entry, hex, writer};
 
 #[test]
 fn the_bytes_of_a_group_are_the_golden_ones() {
@@ -34,7 +34,7 @@ fn the_bytes_of_a_group_are_the_golden_ones() {
 
 #[test]
 fn groups_follow_each_other_and_never_span_segments() {
-    let mut log = Log::new();
+    let mut log = WrittenLog::new();
     for slot in 1..60 {
         log.append(accepted(
             1,
@@ -59,7 +59,7 @@ fn groups_follow_each_other_and_never_span_segments() {
 
 #[test]
 fn no_atom_is_zero_unless_a_payload_is() {
-    let mut log = Log::new();
+    let mut log = WrittenLog::new();
     for slot in 1..40 {
         log.append(accepted(1, slot, entry(slot, 1, (slot * 97) as usize)));
         log.sync();
@@ -124,7 +124,7 @@ fn a_full_group_and_a_record_too_large_are_typed_answers() {
 
 #[test]
 fn the_next_segment_is_announced_before_it_is_needed() {
-    let mut log = Log::new();
+    let mut log = WrittenLog::new();
     for slot in 1..200 {
         let size = (slot * 733 % 9000) as usize;
         let record = accepted(1, slot, entry(slot, 0, size));

@@ -12,7 +12,7 @@ use super::{StreamError, cut, opcodes as n, put_execute, put_fixed, put_flag, pu
 use crate::base::ids::{Fence, NodeId, RequestId, Slot, Version};
 use crate::base::time::ClusterTime;
 use crate::base::token::Token;
-use crate::config::{Config, Shared};
+use crate::config::{Config, SharedConfig};
 use crate::node::output::{Failure, Reply};
 use crate::protocol::answer::{Answer, Grant, Refusal};
 use crate::protocol::schema::schema;
@@ -109,12 +109,12 @@ pub(super) fn decided(
 
 /// The stream and request that an answer belongs to. Every answer begins with them.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct To {
+pub(super) struct ReplyAddress {
     pub(super) stream: u32,
     pub(super) id: RequestId,
 }
 
-impl To {
+impl ReplyAddress {
     pub(super) fn begin(self, out: &mut BytesMut) {
         put_int(out, n::STREAM_ID, self.stream.into());
         put_fixed(out, n::REQUEST_ID, &self.id.get().to_be_bytes());
@@ -122,7 +122,7 @@ impl To {
 }
 
 /// Writes the first answer of a connection, which also answers `HELLO`.
-pub(super) fn put_hello(out: &mut BytesMut, to: To, config: &Config) {
+pub(super) fn put_hello(out: &mut BytesMut, to: ReplyAddress, config: &Config) {
     to.begin(out);
     config.cluster().put(out, n::CLUSTER_ID);
     put_int(out, n::SERVER_ID, config.me().get());
@@ -141,20 +141,20 @@ pub(super) fn put_hello(out: &mut BytesMut, to: To, config: &Config) {
 }
 
 /// Writes the answer to `PING`.
-pub(super) fn put_pong(out: &mut BytesMut, to: To, config: &Config) {
+pub(super) fn put_pong(out: &mut BytesMut, to: ReplyAddress, config: &Config) {
     to.begin(out);
     put_mark(out, config.shared());
     put_execute(out, n::PONG);
 }
 
 /// Writes an answer that consists of its last command alone.
-pub(super) fn put_plain(out: &mut BytesMut, to: To, execute: u16) {
+pub(super) fn put_plain(out: &mut BytesMut, to: ReplyAddress, execute: u16) {
     to.begin(out);
     put_execute(out, execute);
 }
 
 /// Writes a refusal by the protocol itself.
-pub(super) fn put_bad(out: &mut BytesMut, to: To, execute: u16, bad: RegisterError) {
+pub(super) fn put_bad(out: &mut BytesMut, to: ReplyAddress, execute: u16, bad: RegisterError) {
     to.begin(out);
     if bad.code == codes::INVALID_COMMAND {
         put_int(out, n::INVALID_COMMAND, bad.number.into());
@@ -169,7 +169,7 @@ pub(super) fn put_bad(out: &mut BytesMut, to: To, execute: u16, bad: RegisterErr
 }
 
 /// Writes why the stream is not read any further.
-pub(super) fn put_stream_error(out: &mut BytesMut, to: To, error: StreamError) {
+pub(super) fn put_stream_error(out: &mut BytesMut, to: ReplyAddress, error: StreamError) {
     to.begin(out);
     let (code, number) = match error {
         StreamError::TooLong { command, .. } => (codes::TOO_LONG, command),
@@ -348,7 +348,7 @@ pub(super) const fn is_last(reply: &Reply) -> bool {
 
 /// Writes the version of the shared configuration that the server has. A client with an earlier
 /// version then asks for the servers.
-pub(super) fn put_mark(out: &mut BytesMut, shared: &Shared) {
+pub(super) fn put_mark(out: &mut BytesMut, shared: &SharedConfig) {
     let mark = shared.mark();
     put_int(out, n::CONFIG_ID, mark.change.get());
     put_int(out, n::CONFIG_HASH, mark.hash);

@@ -6,26 +6,26 @@ use super::{opcodes as n, put_fixed, put_int};
 use crate::base::ids::SessionId;
 use crate::base::limits::{TTL_MS_DEFAULT, WAIT_MS_MAX};
 use crate::base::token::{Bound, PrivateKey};
-use crate::node::input::{Ask, claim_said};
-use crate::protocol::command::{Acquire, Life};
-use crate::protocol::lock_set::Parts;
+use crate::node::input::{ClientRequest, claim_said};
+use crate::protocol::command::{Acquire, Lifetime};
+use crate::protocol::lock_set::LockSet;
 use alloc::boxed::Box;
 use bytes::BufMut;
 
-fn life(registers: &Registers) -> Result<Life, RegisterError> {
+fn life(registers: &Registers) -> Result<Lifetime, RegisterError> {
     let session = Option::<SessionId>::get(registers, n::SESSION_ID)?;
     if session.is_some() && registers.int(n::REQUEST_SEQ).is_none() {
         return Err(missing(n::REQUEST_SEQ));
     }
     let ttl_ms = registers.int(n::TTL_MS);
-    let lease = Life::Lease {
+    let lease = Lifetime::Lease {
         ttl_ms: ttl_ms.unwrap_or(TTL_MS_DEFAULT),
     };
     Ok(match registers.int(n::LIFE) {
         Some(0) => lease,
         None if session.is_none() || ttl_ms.is_some() => lease,
-        Some(1) => ttl_ms.map_or(Life::Static, |ms| Life::Fixed { ms }),
-        None | Some(2) if session.is_some() => Life::Session,
+        Some(1) => ttl_ms.map_or(Lifetime::Static, |ms| Lifetime::Fixed { ms }),
+        None | Some(2) if session.is_some() => Lifetime::Session,
         None | Some(2) => return Err(missing(n::SESSION_ID)),
         Some(_) => return Err(bad_value(n::LIFE, "no such life")),
     })
@@ -43,7 +43,7 @@ pub(super) fn acquire(registers: &Registers, execute: u16) -> Result<Acquire, Re
         _ => 0,
     };
     Ok(Acquire {
-        parts: Parts::get(registers, n::ADD_KEY)?.with_value(Field::get(registers, n::VALUE)?),
+        parts: LockSet::get(registers, n::ADD_KEY)?.with_value(Field::get(registers, n::VALUE)?),
         life,
         wait_ms,
         holder: Field::get(registers, n::HOLDER)?,
@@ -86,9 +86,9 @@ pub(super) fn put_acquire<B: BufMut>(out: &mut B, acquire: &Acquire) -> u16 {
 /// The key and the signature of a claim that is signed.
 pub(super) fn claimant(
     registers: &Registers,
-    ask: &Ask,
+    ask: &ClientRequest,
 ) -> Result<Option<Box<Bound>>, RegisterError> {
-    let is_claim = matches!(ask.inner(), Ask::Acquire(_));
+    let is_claim = matches!(ask.inner(), ClientRequest::Acquire(_));
     if !is_claim || registers.text(n::UNLOCK_SIGNATURE).is_none() {
         return Ok(None);
     }
@@ -96,8 +96,8 @@ pub(super) fn claimant(
 }
 
 /// Writes the signature of a claim. Writes nothing for another request.
-pub(super) fn put_signature<B: BufMut>(out: &mut B, ask: &Ask, by: &PrivateKey) {
-    if let Ask::Acquire(claim) = ask {
+pub(super) fn put_signature<B: BufMut>(out: &mut B, ask: &ClientRequest, by: &PrivateKey) {
+    if let ClientRequest::Acquire(claim) = ask {
         let said = claim_said(&claim.parts, &by.public());
         put_fixed(out, n::UNLOCK_SIGNATURE, &by.sign_bytes(said.as_bytes()).0);
     }

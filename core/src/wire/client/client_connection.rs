@@ -6,7 +6,7 @@ use super::fields::{Field, Fields};
 use super::limits_and_queues::WorkRows;
 use super::opcodes::{self as n, CommandRole};
 use super::registers::{RegisterError, Registers, missing};
-use super::session_contents::Rows;
+use super::session_contents::SessionContentRows;
 use super::user::authenticated;
 use super::views::HolderRow;
 use super::{ANSWER_BYTES_MAX, Param, StreamError, events, lex, put_execute, put_fixed, requests};
@@ -14,13 +14,13 @@ use crate::base::ids::{ChangeId, ClusterId, NodeId, RequestId, SessionId, Slot, 
 use crate::base::time::ClusterTime;
 use crate::base::token::{ApiKey, PrivateKey};
 use crate::config::ConfigVersion;
-use crate::node::input::{Ask, Query, Timing, Token};
+use crate::node::input::{ClientRequest, Query, RequestTiming, Token};
 use crate::protocol::answer::{Answer, Blocker};
-use crate::protocol::command::Client;
-use crate::protocol::lock_set::Parts;
+use crate::protocol::command::RetryIdentity;
+use crate::protocol::lock_set::LockSet;
 use crate::query::{
-    EventPage, ItemView, LimitView, LockView, Page, PlaceView, QueueView, RowPage, SessionContents,
-    Transition, Verdict, WaiterView,
+    EventPage, ItemView, LimitView, LockEvent, LockView, Page, PositionView, QueueView, RowPage,
+    SessionContents, Verdict, WaiterView,
 };
 use crate::wire::codes::{self, Outcome};
 use alloc::boxed::Box;
@@ -32,7 +32,7 @@ use bytes::{Buf, BytesMut};
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Explained {
     /// A claim would get these locks at once, or a conversion would change them to these modes.
-    Get(Parts),
+    Get(LockSet),
     /// The claim would wait.
     Wait {
         /// Its position in the queue.
@@ -51,7 +51,7 @@ pub enum Explained {
 
 /// An answer of a server.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Heard {
+pub struct Response {
     /// The request that it answers. Zero if it answers none.
     pub id: RequestId,
     /// The content of the answer.
@@ -114,7 +114,7 @@ pub enum ServerMessage {
     /// One page of a list of work queues.
     Queues(ReadPoint, RowPage<QueueView>),
     /// The position of a waiting claim. `None` if the claim does not wait any more.
-    Position(ReadPoint, Option<PlaceView>),
+    Position(ReadPoint, Option<PositionView>),
     /// What would become of a request.
     Explained(ReadPoint, Explained),
     /// Events of locks.
@@ -244,11 +244,11 @@ pub struct ClientConnection {
     holders: Vec<HolderRow>,
     waiters: Vec<WaiterView>,
     locks: Vec<LockView>,
-    transitions: Vec<Transition>,
+    transitions: Vec<LockEvent>,
     /// Whether the answer has an event of a kind that this version does not know.
     is_event_skipped: bool,
     servers: Vec<ServerRow>,
-    had: Rows,
+    had: SessionContentRows,
     work: WorkRows,
     answer_bytes: usize,
     /// The first row that could not be decoded.
@@ -280,19 +280,25 @@ impl ClientConnection {
         Self { trace, ..self }
     }
 
-    /// Writes a request. For `Client::Key` the key is `id`. Panics if a request in a session proves
+    /// Writes a request. For `RetryIdentity::Key` the key is `id`. Panics if a request in a session proves
     /// a grant of another session.
-    pub fn ask(&mut self, id: RequestId, client: &Client, ask: &Ask, out: &mut BytesMut) {
-        self.ask_timed(id, client, ask, Timing::default(), out);
+    pub fn ask(
+        &mut self,
+        id: RequestId,
+        client: &RetryIdentity,
+        ask: &ClientRequest,
+        out: &mut BytesMut,
+    ) {
+        self.ask_timed(id, client, ask, RequestTiming::default(), out);
     }
 
     /// Like [`Self::ask`], for a request that names the answer and the renewal that it follows.
     pub fn ask_timed(
         &mut self,
         id: RequestId,
-        client: &Client,
-        ask: &Ask,
-        timing: Timing,
+        client: &RetryIdentity,
+        ask: &ClientRequest,
+        timing: RequestTiming,
         out: &mut BytesMut,
     ) {
         self.begin(out);
@@ -301,7 +307,7 @@ impl ClientConnection {
         let signed = self.key.as_ref().and_then(|key| ask.signed(key));
         let gets_tokens = matches!(
             ask,
-            Ask::Acquire(_) | Ask::Read(Query::SessionContents { .. })
+            ClientRequest::Acquire(_) | ClientRequest::Read(Query::SessionContents { .. })
         );
         if let Some(key) = self.key.as_ref().filter(|_| gets_tokens) {
             key.public().put(out, n::UNLOCK_PUBLIC_KEY);
@@ -339,7 +345,7 @@ impl ClientConnection {
 
     /// Takes the next complete answer from the front of `bytes`. It may be called again after an
     /// [`AnswerError::Answer`].
-    pub fn read(&mut self, bytes: &mut BytesMut) -> Result<Option<Heard>, AnswerError> {
+    pub fn read(&mut self, bytes: &mut BytesMut) -> Result<Option<Response>, AnswerError> {
         while let Some((command, len)) = lex(bytes)? {
             self.answer_bytes += len;
             if self.answer_bytes > ANSWER_BYTES_MAX {
@@ -368,7 +374,7 @@ impl ClientConnection {
     }
 
     /// Decodes the answer that the command `end` ends.
-    fn end(&mut self, end: u16) -> Result<Heard, AnswerError> {
+    fn end(&mut self, end: u16) -> Result<Response, AnswerError> {
         let id = self.registers.request_id();
         self.mark = mark(&self.registers).or(self.mark);
         let log_index = self.registers.int(n::LOG_INDEX).map(Slot::new);
@@ -386,7 +392,7 @@ impl ClientConnection {
             number: bad.number,
             what: bad.what,
         })?;
-        Ok(Heard { id, message })
+        Ok(Response { id, message })
     }
 
     fn clear(&mut self) {
@@ -398,7 +404,7 @@ impl ClientConnection {
         self.is_event_skipped = false;
         self.wrong = None;
         self.servers.clear();
-        self.had = Rows::default();
+        self.had = SessionContentRows::default();
         self.work = WorkRows::default();
         self.answer_bytes = 0;
     }
@@ -505,11 +511,11 @@ impl ClientConnection {
     }
 
     /// The position of a ticket. `None` if it does not wait any more.
-    fn place(&mut self) -> Result<Option<PlaceView>, RegisterError> {
+    fn place(&mut self) -> Result<Option<PositionView>, RegisterError> {
         let Some(position) = self.registers.int(n::POSITION) else {
             return Ok(None);
         };
-        Ok(Some(PlaceView {
+        Ok(Some(PositionView {
             ticket: Field::get(&self.registers, n::TICKET)?,
             position,
             ahead: core::mem::take(&mut self.waiters),

@@ -6,27 +6,29 @@ use super::{opcodes as n, put_fixed, put_flag, put_int};
 use crate::base::ids::{Fence, Slot, TicketId};
 use crate::base::limits::HISTORY_PAGE_MAX;
 use crate::node::input::{Watch, Watched};
-use crate::query::{Claim, EventId, EventPage, EventQuery, Scope, Selector, Transition, What};
+use crate::query::{
+    Claim, EventId, EventPage, EventQuery, LockEvent, LockEventKind, Scope, Selector,
+};
 use bytes::{Buf, BufMut, BytesMut};
 
 /// The kinds of events, by their number in `EVENT`, from 1 on.
-const EVENTS: [What; 12] = [
-    What::Waits,
-    What::Left,
-    What::Granted,
-    What::Released,
-    What::Converted,
-    What::Replaced,
-    What::Revoked,
-    What::Expired,
-    What::Forced,
-    What::Killed,
-    What::Freed,
-    What::Written,
+const EVENTS: [LockEventKind; 12] = [
+    LockEventKind::Waits,
+    LockEventKind::Left,
+    LockEventKind::Granted,
+    LockEventKind::Released,
+    LockEventKind::Converted,
+    LockEventKind::Replaced,
+    LockEventKind::Revoked,
+    LockEventKind::Expired,
+    LockEventKind::Forced,
+    LockEventKind::Killed,
+    LockEventKind::Freed,
+    LockEventKind::Written,
 ];
 
 fields! {
-    Transition {
+    LockEvent {
         moment: MOMENT
         stamp: AGREED_TIME_NS
         key: LOCK_NAME
@@ -39,7 +41,7 @@ fields! {
     }
 }
 
-impl Field for What {
+impl Field for LockEventKind {
     fn put<B: BufMut>(&self, out: &mut B, register: u16) {
         let event = EVENTS.iter().position(|what| what == self);
         let event = event.and_then(|at| u64::try_from(at + 1).ok());
@@ -155,7 +157,7 @@ pub(super) fn put_event_page(out: &mut BytesMut, page: &EventPage) {
 }
 
 /// Reads one row of an answer. `None` if this version does not know the kind of event.
-pub(super) fn transition(registers: &Registers) -> Result<Option<Transition>, RegisterError> {
-    let what = What::find(registers, n::EVENT)?;
-    what.map(|_| Transition::get_fields(registers)).transpose()
+pub(super) fn transition(registers: &Registers) -> Result<Option<LockEvent>, RegisterError> {
+    let what = LockEventKind::find(registers, n::EVENT)?;
+    what.map(|_| LockEvent::get_fields(registers)).transpose()
 }

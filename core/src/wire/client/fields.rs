@@ -22,10 +22,10 @@ use crate::base::ids::{
 use crate::base::time::ClusterTime;
 use crate::base::token::{Bound, PublicKey, Signature, Token};
 use crate::node::input::Proof;
-use crate::protocol::answer::Taken;
-use crate::protocol::command::{Cause, Life, Mode};
+use crate::protocol::answer::TakenGrant;
+use crate::protocol::command::{Cause, Lifetime, Mode};
 use crate::protocol::key::{Key, PATH_START};
-use crate::protocol::lock_set::Parts;
+use crate::protocol::lock_set::LockSet;
 use crate::protocol::tags::Tags;
 use crate::query::{Order, Selector};
 use alloc::boxed::Box;
@@ -354,7 +354,7 @@ impl Field for Mode {
 }
 
 /// The locks of a claim. The first one comes last, so that a claim for one lock has no `ADD_KEY`.
-impl Field for Parts {
+impl Field for LockSet {
     fn put<B: BufMut>(&self, out: &mut B, _: u16) {
         for part in self.iter().skip(1) {
             part.key.put(out, n::LOCK_NAME);
@@ -385,7 +385,7 @@ impl Field for Vec<Key> {
 }
 
 /// What ends a grant, with its time.
-impl Field for Life {
+impl Field for Lifetime {
     fn put<B: BufMut>(&self, out: &mut B, register: u16) {
         let (number, ttl_ms) = match *self {
             Self::Lease { ttl_ms } => (0, Some(ttl_ms)),
@@ -531,9 +531,10 @@ impl Field for Cause {
 
 /// The grants that operators took from a session or want back, and how long it keeps them. Usually
 /// there are none.
-impl Field for Vec<Taken> {
+impl Field for Vec<TakenGrant> {
     fn put<B: BufMut>(&self, out: &mut B, register: u16) {
-        let all = |number: fn(&Taken) -> u64| self.iter().map(number).flat_map(u64::to_be_bytes);
+        let all =
+            |number: fn(&TakenGrant) -> u64| self.iter().map(number).flat_map(u64::to_be_bytes);
         let fences: Vec<u8> = all(|taken| taken.fence.get()).collect();
         put_text(out, register, &fences);
         if self.iter().any(|taken| taken.remaining_ms > 0) {
@@ -546,7 +547,7 @@ impl Field for Vec<Taken> {
         let fences = numbers(from, register)?.into_iter().map(Fence::new);
         let left = numbers(from, n::TAKEN_LEFT_MS)?.into_iter();
         let taken = fences.zip(left.chain(core::iter::repeat(0)));
-        let taken = taken.map(|(fence, remaining_ms)| Taken {
+        let taken = taken.map(|(fence, remaining_ms)| TakenGrant {
             fence,
             remaining_ms,
         });

@@ -4,7 +4,7 @@ use super::client_connection::{ReadPoint, ServerMessage};
 use super::fields::{Field, Fields, put_rows};
 use super::registers::{RegisterError, Registers, bad_value};
 use super::{opcodes as n, put_execute, put_flag, put_text};
-use crate::node::input::{Ask, Proof};
+use crate::node::input::{ClientRequest, Proof};
 use crate::protocol::answer::Blocker;
 use crate::protocol::key::Key;
 use crate::query::{Group, ItemFailure, ItemState, ItemView, LimitView, QueueView, RowPage};
@@ -119,9 +119,9 @@ fn cause(from: &Registers) -> Result<(Option<i32>, String), RegisterError> {
 }
 
 /// The request `ITEM_FAILED` with the cause in its registers. Earlier servers skip those.
-pub(super) fn with_cause(from: &Registers, proof: Proof) -> Result<Ask, RegisterError> {
+pub(super) fn with_cause(from: &Registers, proof: Proof) -> Result<ClientRequest, RegisterError> {
     let (exit_status, reason) = cause(from)?;
-    Ok(Ask::fail_attempt(proof, exit_status, reason))
+    Ok(ClientRequest::fail_attempt(proof, exit_status, reason))
 }
 
 impl Field for ItemState {

@@ -5,14 +5,14 @@ use super::fields::{Field, Fields};
 use super::opcodes as n;
 use super::registers::{RegisterError, Registers, missing};
 use crate::base::ids::Fence;
-use crate::node::input::{Ask, Proof};
+use crate::node::input::{ClientRequest, Proof};
 use crate::protocol::command::Write;
-use crate::query::CardView;
+use crate::query::MetadataView;
 use alloc::boxed::Box;
 use bytes::BufMut;
 
 fields! {
-    CardView {
+    MetadataView {
         version: CARD_VERSION
         fence: { FENCE or Fence::default() }
         gate: [GATE]
@@ -23,7 +23,7 @@ fields! {
 }
 
 /// A lock has data if it has a version.
-impl Field for CardView {
+impl Field for MetadataView {
     fn put<B: BufMut>(&self, out: &mut B, _: u16) {
         self.put_fields(out);
     }
@@ -35,7 +35,7 @@ impl Field for CardView {
 }
 
 /// Reads a `WRITE` request. With a token, the grant that it proves writes the data.
-pub(super) fn write(registers: &Registers) -> Result<Ask, RegisterError> {
+pub(super) fn write(registers: &Registers) -> Result<ClientRequest, RegisterError> {
     let proof = match registers.bytes32(n::UNLOCK_TOKEN) {
         None if registers.int(n::FENCE).is_some() => return Err(missing(n::UNLOCK_TOKEN)),
         None => None,
@@ -49,7 +49,7 @@ pub(super) fn write(registers: &Registers) -> Result<Ask, RegisterError> {
         labels: Field::get(registers, n::LABELS)?,
         taints: Field::get(registers, n::TAINTS)?,
     });
-    Ok(Ask::Write { write, proof })
+    Ok(ClientRequest::Write { write, proof })
 }
 
 pub(super) fn put_write<B: BufMut>(out: &mut B, write: &Write, proof: Option<&Proof>) -> u16 {

@@ -15,11 +15,11 @@ use core::time::Duration;
 #[derive(Debug, Default)]
 pub(super) struct ProvedSessions {
     now: HostTime,
-    sessions: BTreeMap<SessionId, Usage>,
+    sessions: BTreeMap<SessionId, SessionUsage>,
 }
 
 #[derive(Debug)]
-struct Usage {
+struct SessionUsage {
     last: HostTime,
     ttl_ms: u64,
 }
@@ -32,7 +32,7 @@ impl ProvedSessions {
     /// Adds a session, with its ttl if that is known.
     pub(super) fn insert(&mut self, session: SessionId, ttl_ms: Option<u64>) {
         let (last, ttl_ms) = (self.now, ttl_ms.unwrap_or(TTL_MS_DEFAULT));
-        self.sessions.insert(session, Usage { last, ttl_ms });
+        self.sessions.insert(session, SessionUsage { last, ttl_ms });
     }
 
     pub(super) fn remove(&mut self, session: SessionId) {
@@ -55,8 +55,9 @@ impl ProvedSessions {
     /// Whether another session fits, besides `requested` ones whose answers are due.
     pub(super) fn make_room(&mut self, requested: usize) -> bool {
         if self.sessions.len() + requested >= SESSIONS_MAX {
-            let is_in_use =
-                |usage: &Usage| self.now.since(usage.last) < Duration::from_millis(usage.ttl_ms);
+            let is_in_use = |usage: &SessionUsage| {
+                self.now.since(usage.last) < Duration::from_millis(usage.ttl_ms)
+            };
             self.sessions.retain(|_, usage| is_in_use(usage));
         }
         self.sessions.len() + requested < SESSIONS_MAX

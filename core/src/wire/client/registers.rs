@@ -7,7 +7,7 @@ use crate::base::ids::RequestId;
 use crate::base::limits::{CLAIM_KEYS_MAX, KEY_BYTES_MAX};
 use crate::protocol::command::Mode;
 use crate::protocol::key::Key;
-use crate::protocol::lock_set::{Part, Parts, PartsError};
+use crate::protocol::lock_set::{LockSet, Part, PartsError};
 use crate::wire::codes::{self, Code};
 use alloc::vec::Vec;
 use bytes::{Bytes, BytesMut};
@@ -300,16 +300,16 @@ impl Registers {
     }
 
     /// All keys of the claim: those that `ADD_KEY` added, and the one in the registers.
-    pub(super) fn parts(&self) -> Result<Parts, RegisterError> {
+    pub(super) fn parts(&self) -> Result<LockSet, RegisterError> {
         if self.parts.is_empty() {
-            return Ok(Parts::one(self.key()?, self.mode()?));
+            return Ok(LockSet::one(self.key()?, self.mode()?));
         }
         let mut parts = self.parts.clone();
         if OF_ONE_KEY.iter().any(|number| self.has(*number)) {
             let (key, mode) = (self.key()?, self.mode()?);
             parts.push(Part { key, mode });
         }
-        Parts::new(parts).map_err(no_claim)
+        LockSet::new(parts).map_err(no_claim)
     }
 
     /// The key of the lock, from a path or from the canonical bytes of its pairs.

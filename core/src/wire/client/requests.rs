@@ -10,9 +10,9 @@ use super::{opcodes as n, put_execute, put_fixed, put_flag, put_int};
 use crate::base::ids::{RequestId, RequestSeq, SessionId, TraceId, ZoneId};
 use crate::base::limits::{ATTEMPTS_DEFAULT, PAGE_MAX, TTL_MS_DEFAULT};
 use crate::base::token::PublicKey;
-use crate::config::{Principal, Shared};
-use crate::node::input::{Ask, Convert, Query, Request, Timing, Verify};
-use crate::protocol::command::{Client, Force, Kill};
+use crate::config::{Principal, SharedConfig};
+use crate::node::input::{ClientRequest, Convert, Query, Request, RequestTiming, Verify};
+use crate::protocol::command::{Force, Kill, RetryIdentity};
 use crate::protocol::schema::schema;
 use crate::query::{ItemQuery, LimitQuery, Listing, Paging};
 use crate::wire::codes;
@@ -35,45 +35,45 @@ schema! { native_asks [messages!] {
         // `ClientConnection::authenticate` writes the API key with it.
         AUTHENTICATE Me {} = ;
     }
-    Ask: put_ask(out), ask(registers, execute);
+    ClientRequest: put_ask(out), ask(registers, execute);
     put {
-        Ask::Acquire(acquire) => put_acquire(out, acquire),
-        Ask::Write { write, proof } => put_write(out, write, proof.as_ref()),
-        Ask::ReportFailure { proof, exit_status, reason } => {
+        ClientRequest::Acquire(acquire) => put_acquire(out, acquire),
+        ClientRequest::Write { write, proof } => put_write(out, write, proof.as_ref()),
+        ClientRequest::ReportFailure { proof, exit_status, reason } => {
             proof.put(out, n::UNLOCK_TOKEN);
             put_cause(out, *exit_status, reason);
             n::ITEM_FAILED
         }
-        Ask::Read(query) => put_query(out, query),
-        Ask::Stale(query) => {
+        ClientRequest::Read(query) => put_query(out, query),
+        ClientRequest::Stale(query) => {
             put_flag(out, n::STALE, true);
             put_query(out, query)
         }
-        Ask::Explain { ask, is_stale } => {
+        ClientRequest::Explain { ask, is_stale } => {
             let explained = put_ask(out, ask);
             put_int(out, n::EXPLAINED, explained.into());
             put_flag(out, n::STALE, *is_stale);
             n::EXPLAIN
         }
-        Ask::Watch(watch) => put_watch(out, watch),
+        ClientRequest::Watch(watch) => put_watch(out, watch),
         // The zone was written before.
-        Ask::Elsewhere { ask, .. } => put_ask(out, ask),
+        ClientRequest::Elsewhere { ask, .. } => put_ask(out, ask),
         // Servers refuse this command, because operators use HTTP.
-        Ask::Admin(_) => n::CONFIGURE,
+        ClientRequest::Admin(_) => n::CONFIGURE,
     }
     get {
-        n::SET_LOCK | n::SET_LOCK_WAIT => Ask::Acquire(acquire(registers, execute)?),
+        n::SET_LOCK | n::SET_LOCK_WAIT => ClientRequest::Acquire(acquire(registers, execute)?),
         n::WRITE => write(registers)?,
-        n::EXPLAIN => Ask::Explain {
+        n::EXPLAIN => ClientRequest::Explain {
             ask: Box::new(plain(registers, explained(registers)?)?),
             is_stale: registers.flag(n::STALE)?,
         },
         n::PLACE | n::WATCH if registers.int(n::LOCK_WAIT_TIMEOUT_MS) > Some(0) => {
             registers.flag(n::STALE)?;
-            Ask::Watch(watch(registers, execute)?)
+            ClientRequest::Watch(watch(registers, execute)?)
         }
         // The client relies on the answer, so it is never stale.
-        n::BELONGINGS => Ask::Read(query(registers, execute)?),
+        n::BELONGINGS => ClientRequest::Read(query(registers, execute)?),
         _ => query(registers, execute)?.ask(registers.flag(n::STALE)?),
     }
 }}
@@ -128,8 +128,8 @@ pub(super) fn put<B: BufMut>(
     out: &mut B,
     stays: &mut Option<SessionId>,
     id: RequestId,
-    client: &Client,
-    ask: &Ask,
+    client: &RetryIdentity,
+    ask: &ClientRequest,
 ) {
     let session = session_of(client, ask);
     if session != *stays {
@@ -138,9 +138,9 @@ pub(super) fn put<B: BufMut>(
     }
     put_fixed(out, n::REQUEST_ID, &id.get().to_be_bytes());
     match client {
-        Client::None => put_int(out, n::REMEMBER, 0),
-        Client::Key(key) => assert!(*key == id, "the key is the request's id"),
-        Client::Session {
+        RetryIdentity::None => put_int(out, n::REMEMBER, 0),
+        RetryIdentity::Key(key) => assert!(*key == id, "the key is the request's id"),
+        RetryIdentity::Session {
             id,
             seq,
             done_through,
@@ -155,9 +155,11 @@ pub(super) fn put<B: BufMut>(
 }
 
 /// The session that the request needs in `SESSION_ID`.
-fn session_of(client: &Client, ask: &Ask) -> Option<SessionId> {
+fn session_of(client: &RetryIdentity, ask: &ClientRequest) -> Option<SessionId> {
     let ask = ask.inner();
-    if let Ask::Read(Query::Verify(verify)) | Ask::Stale(Query::Verify(verify)) = ask {
+    if let ClientRequest::Read(Query::Verify(verify))
+    | ClientRequest::Stale(Query::Verify(verify)) = ask
+    {
         return verify.session;
     }
     let session = ask.proved_in().flatten().or(ask.session());
@@ -170,7 +172,7 @@ fn session_of(client: &Client, ask: &Ask) -> Option<SessionId> {
 /// one.
 pub(super) fn read(
     registers: &Registers,
-    shared: &Shared,
+    shared: &SharedConfig,
     execute: u16,
     hides: bool,
 ) -> Result<Box<Request>, RegisterError> {
@@ -183,7 +185,7 @@ pub(super) fn read(
         Err(bad) => return Err(bad),
     };
     let ask = plain(registers, execute)?;
-    let client = client(registers, matches!(ask, Ask::Acquire(_)))?;
+    let client = client(registers, matches!(ask, ClientRequest::Acquire(_)))?;
     let trace = registers.bytes16(n::TRACE).map_or(0, u128::from_be_bytes);
     Ok(Box::new(Request {
         zone,
@@ -193,7 +195,7 @@ pub(super) fn read(
         trace: TraceId(trace),
         from: None,
         claimant: claimant(registers, &ask)?,
-        timing: Timing {
+        timing: RequestTiming {
             arrived: None,
             sent_after: Field::get(registers, n::SENT_AFTER)?,
             follows: Field::get(registers, n::RENEWAL)?,
@@ -202,7 +204,7 @@ pub(super) fn read(
             let zone = registers.text(n::ZONE).cloned().unwrap_or_default();
             let zone = String::from_utf8_lossy(&zone).into_owned();
             let ask = Box::new(ask);
-            Ask::Elsewhere { zone, ask }
+            ClientRequest::Elsewhere { zone, ask }
         } else {
             ask
         },
@@ -227,16 +229,18 @@ fn explained(registers: &Registers) -> Result<u16, RegisterError> {
 }
 
 /// Reads a request whose keys suit it.
-fn plain(registers: &Registers, execute: u16) -> Result<Ask, RegisterError> {
+fn plain(registers: &Registers, execute: u16) -> Result<ClientRequest, RegisterError> {
     let may_have_many = [n::SET_LOCK, n::SET_LOCK_WAIT, n::CONVERT, n::EXPLAIN].contains(&execute);
     if registers.has_parts() && !may_have_many {
         return Err(bad_value(n::ADD_KEY, "only a claim can name several locks"));
     }
     let mut ask = ask(registers, execute)?;
-    if let Ask::FailAttempt { proof } = ask {
+    if let ClientRequest::FailAttempt { proof } = ask {
         return with_cause(registers, proof);
     }
-    if let Ask::Read(Query::List(listing)) | Ask::Stale(Query::List(listing)) = &mut ask {
+    if let ClientRequest::Read(Query::List(listing)) | ClientRequest::Stale(Query::List(listing)) =
+        &mut ask
+    {
         listing.limit = listing.limit.min(PAGE_MAX);
     }
     Ok(ask)
@@ -244,7 +248,7 @@ fn plain(registers: &Registers, execute: u16) -> Result<Ask, RegisterError> {
 
 /// The tenant with this name, as this server knows it. A new tenant reaches all servers within a
 /// moment.
-fn zone(registers: &Registers, shared: &Shared) -> Result<ZoneId, RegisterError> {
+fn zone(registers: &Registers, shared: &SharedConfig) -> Result<ZoneId, RegisterError> {
     let Some(name) = registers.text(n::ZONE) else {
         return Ok(ZoneId::new(0));
     };
@@ -255,7 +259,7 @@ fn zone(registers: &Registers, shared: &Shared) -> Result<ZoneId, RegisterError>
 }
 
 /// How the server recognizes a retry: by its number in the session, or otherwise by its identifier.
-fn client(registers: &Registers, claims: bool) -> Result<Client, RegisterError> {
+fn client(registers: &Registers, claims: bool) -> Result<RetryIdentity, RegisterError> {
     let seq = Option::<RequestSeq>::get(registers, n::REQUEST_SEQ)?;
     let session = Option::<SessionId>::get(registers, n::SESSION_ID)?;
     let id = registers.request_id();
@@ -268,7 +272,7 @@ fn client(registers: &Registers, claims: bool) -> Result<Client, RegisterError> 
         (Some(_), Some(seq)) if seq.get() == 0 => {
             Err(bad_value(n::REQUEST_SEQ, "the first request is number 1"))
         }
-        (Some(id), Some(seq)) => Ok(Client::Session {
+        (Some(id), Some(seq)) => Ok(RetryIdentity::Session {
             id,
             seq,
             done_through: RequestSeq::new(registers.int(n::DONE_THROUGH).unwrap_or(0)),
@@ -277,8 +281,8 @@ fn client(registers: &Registers, claims: bool) -> Result<Client, RegisterError> 
         (_, None) if remember => {
             let key = Option::<PublicKey>::get(registers, n::UNLOCK_PUBLIC_KEY)?;
             let key = key.filter(|_| claims);
-            Ok(Client::Key(key.map_or(id, |key| id.bound_to(&key))))
+            Ok(RetryIdentity::Key(key.map_or(id, |key| id.bound_to(&key))))
         }
-        (_, None) => Ok(Client::None),
+        (_, None) => Ok(RetryIdentity::None),
     }
 }

@@ -1,6 +1,6 @@
 //! The server's half of a connection: decodes requests, and encodes replies.
 
-use super::answers::{self, To};
+use super::answers::{self, ReplyAddress};
 use super::fields::Field;
 use super::opcodes::{self as n, CommandRole};
 use super::proved_sessions::ProvedSessions;
@@ -11,7 +11,7 @@ use crate::base::time::HostTime;
 use crate::base::token::PublicKey;
 use crate::collections::sequence_map::SequenceMap;
 use crate::config::{Config, KeyHash, Principal};
-use crate::node::input::{Ask, Request};
+use crate::node::input::{ClientRequest, Request};
 use crate::node::output::{Failure, Reply};
 use crate::protocol::answer::{Answer, Refusal};
 use crate::wire::codes;
@@ -21,7 +21,7 @@ use bytes::{Buf, BytesMut};
 
 /// A request that arrived on the connection.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Asked {
+pub struct IncomingRequest {
     /// The request's number on this connection, which is `Tag::request`. It is never used twice.
     pub number: u64,
     /// The decoded request.
@@ -31,7 +31,7 @@ pub struct Asked {
 /// What the connection remembers of a request until its last answer.
 #[derive(Debug)]
 pub(super) struct OpenRequest {
-    pub(super) to: To,
+    pub(super) to: ReplyAddress,
     pub(super) execute: u16,
     pub(super) session: Option<SessionId>,
     /// Whether the answer may come from this server alone, and be outdated.
@@ -61,8 +61,11 @@ pub struct ServerConnection {
 }
 
 /// Whether the answer may give the connection the right to use another session.
-const fn proves_session(ask: &Ask) -> bool {
-    matches!(ask, Ask::OpenSession { .. } | Ask::Resume { .. })
+const fn proves_session(ask: &ClientRequest) -> bool {
+    matches!(
+        ask,
+        ClientRequest::OpenSession { .. } | ClientRequest::Resume { .. }
+    )
 }
 
 /// A copy of `reply` whose tokens are bound to `key`. `None` if it has no tokens of grants.
@@ -139,7 +142,7 @@ impl ServerConnection {
         &mut self,
         config: &Config,
         bytes: &mut BytesMut,
-        asked: &mut Vec<Asked>,
+        asked: &mut Vec<IncomingRequest>,
         out: &mut BytesMut,
     ) -> Result<(), StreamError> {
         let mut rest = bytes.as_ref();
@@ -225,10 +228,10 @@ impl ServerConnection {
     }
 
     /// The stream and request that an answer to the current command belongs to.
-    fn to(&self) -> To {
+    fn to(&self) -> ReplyAddress {
         let registers = usize::try_from(self.stream).ok();
         let registers = registers.and_then(|stream| self.streams.get(stream));
-        To {
+        ReplyAddress {
             stream: self.stream,
             id: registers.map(Registers::request_id).unwrap_or_default(),
         }
@@ -253,7 +256,7 @@ impl ServerConnection {
         &mut self,
         config: &Config,
         command: Command<'_>,
-        asked: &mut Vec<Asked>,
+        asked: &mut Vec<IncomingRequest>,
         out: &mut BytesMut,
     ) -> Result<(), StreamError> {
         let number = command.number;
@@ -285,7 +288,7 @@ impl ServerConnection {
         &mut self,
         config: &Config,
         execute: u16,
-        asked: &mut Vec<Asked>,
+        asked: &mut Vec<IncomingRequest>,
         out: &mut BytesMut,
     ) {
         if execute == n::ADD_KEY {
@@ -311,7 +314,7 @@ impl ServerConnection {
         self.registers().clear_claim();
     }
 
-    fn greet(&mut self, config: &Config, to: To, out: &mut BytesMut) {
+    fn greet(&mut self, config: &Config, to: ReplyAddress, out: &mut BytesMut) {
         let meant = self.registers().bytes16(n::CLUSTER_ID);
         if meant.is_some_and(|meant| meant != config.cluster().0) {
             let what = "this server belongs to another cluster";
@@ -322,7 +325,12 @@ impl ServerConnection {
         }
     }
 
-    fn ask(&mut self, config: &Config, execute: u16, to: To) -> Result<Asked, RegisterError> {
+    fn ask(
+        &mut self,
+        config: &Config,
+        execute: u16,
+        to: ReplyAddress,
+    ) -> Result<IncomingRequest, RegisterError> {
         if execute == n::AUTHENTICATE {
             // If the API key cannot be read, the connection must not go on as it was.
             (self.principal, self.is_known) = (Principal::Key(KeyHash::default()), false);
@@ -348,13 +356,15 @@ impl ServerConnection {
             session,
             is_stale: matches!(
                 request.ask,
-                Ask::Stale(_) | Ask::Watch(_) | Ask::Explain { is_stale: true, .. }
+                ClientRequest::Stale(_)
+                    | ClientRequest::Watch(_)
+                    | ClientRequest::Explain { is_stale: true, .. }
             ),
             may_prove: proves_session(&request.ask),
             bound: Field::get(self.registers(), n::UNLOCK_PUBLIC_KEY)?,
         };
         self.open.insert(number, open);
-        Ok(Asked { number, request })
+        Ok(IncomingRequest { number, request })
     }
 
     /// Checks that this connection proved the session that the request uses.

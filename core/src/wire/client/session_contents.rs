@@ -6,14 +6,14 @@ use super::registers::{RegisterError, Registers};
 use super::{opcodes as n, put_execute, put_flag};
 use crate::base::token::Token;
 use crate::protocol::answer::Grant;
-use crate::protocol::lock_set::Parts;
+use crate::protocol::lock_set::LockSet;
 use crate::query::{SessionContents, WaiterView, WaitingView};
 use alloc::vec::Vec;
 use bytes::BytesMut;
 
 /// The rows of an answer that has not ended.
 #[derive(Debug, Default)]
-pub(super) struct Rows {
+pub(super) struct SessionContentRows {
     grants: Vec<(Grant, Token)>,
     waiting: Vec<WaitingView>,
 }
@@ -54,7 +54,7 @@ fn put_waiting(out: &mut BytesMut, claim: &WaitingView) {
     put_execute(out, n::TICKET_ROW);
 }
 
-impl Rows {
+impl SessionContentRows {
     pub(super) fn add_grant(&mut self, registers: &Registers) -> Result<(), RegisterError> {
         let token = Field::get(registers, n::UNLOCK_TOKEN)?;
         self.grants.push((Grant::get_fields(registers)?, token));
@@ -62,7 +62,7 @@ impl Rows {
     }
 
     pub(super) fn add_waiting(&mut self, registers: &Registers) -> Result<(), RegisterError> {
-        let parts = Parts::get(registers, n::ADD_KEY)?;
+        let parts = LockSet::get(registers, n::ADD_KEY)?;
         self.waiting.push(WaitingView {
             waiter: WaiterView {
                 mode: parts.first().mode,

@@ -5,10 +5,10 @@ use crate::base::ids::{
     ClusterId, Fence, NodeId, RequestId, RequestSeq, SessionId, TicketId, ZoneId,
 };
 use crate::config::{Config, Member, Principal};
-use crate::node::input::{Ask, Convert, Proof, Query, Request, Token, Verify};
-use crate::protocol::command::{Acquire, Client, Life, Mode};
+use crate::node::input::{ClientRequest, Convert, Proof, Query, Request, Token, Verify};
+use crate::protocol::command::{Acquire, Lifetime, Mode, RetryIdentity};
 use crate::protocol::key::Key;
-use crate::protocol::lock_set::{Part, Parts};
+use crate::protocol::lock_set::{LockSet, Part};
 use crate::protocol::tags::Tags;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -45,7 +45,7 @@ fn server() -> ServerConnection {
 }
 
 /// What the edge passes to the node, and what it answers itself.
-fn read(server: &mut ServerConnection, bytes: &[u8]) -> (Vec<Asked>, BytesMut) {
+fn read(server: &mut ServerConnection, bytes: &[u8]) -> (Vec<IncomingRequest>, BytesMut) {
     let (mut asked, mut out) = (Vec::new(), BytesMut::new());
     let mut buffer = BytesMut::from(bytes);
     server
@@ -54,7 +54,7 @@ fn read(server: &mut ServerConnection, bytes: &[u8]) -> (Vec<Asked>, BytesMut) {
     (asked, out)
 }
 
-fn messages(bytes: &mut BytesMut) -> Vec<Heard> {
+fn messages(bytes: &mut BytesMut) -> Vec<Response> {
     let (mut caller, mut heard) = (ClientConnection::default(), Vec::new());
     while let Some(message) = caller.read(bytes).unwrap() {
         heard.push(message);
@@ -74,19 +74,19 @@ const ID: RequestId = RequestId::new(9);
 fn prove(server: &mut ServerConnection) {
     let mut out = BytesMut::new();
     put_int(&mut out, opcodes::STREAM_ID, 63);
-    let ask = Ask::Resume {
+    let ask = ClientRequest::Resume {
         session: SESSION,
         secret: Token([3; 32]),
     };
-    ClientConnection::default().ask(ID, &Client::None, &ask, &mut out);
+    ClientConnection::default().ask(ID, &RetryIdentity::None, &ask, &mut out);
     put_int(&mut out, opcodes::STREAM_ID, 0);
     let (asked, _) = read(server, &out);
     let resumed = crate::node::output::Reply::Resumed;
     assert!(server.reply(&config(), asked[0].number, &resumed, &mut out));
 }
 
-fn in_session(seq: u64) -> Client {
-    Client::Session {
+fn in_session(seq: u64) -> RetryIdentity {
+    RetryIdentity::Session {
         id: SESSION,
         seq: RequestSeq::new(seq),
         done_through: RequestSeq::new(seq - 1),
@@ -98,8 +98,8 @@ fn acquire(name: &str, wait_ms: u64) -> Acquire {
         wait_ms,
         holder: Bytes::from_static(b"alice"),
         ..Acquire::of(
-            Parts::one(path(name), Mode::Exclusive),
-            Life::Lease { ttl_ms: 10_000 },
+            LockSet::one(path(name), Mode::Exclusive),
+            Lifetime::Lease { ttl_ms: 10_000 },
         )
     }
 }
@@ -110,12 +110,12 @@ const PERMITS: Mode = Mode::Permits {
 };
 
 /// Two keys in two modes.
-fn many() -> Parts {
+fn many() -> LockSet {
     let part = |name, mode| Part {
         key: path(name),
         mode,
     };
-    Parts::new(alloc::vec![
+    LockSet::new(alloc::vec![
         part("deploy/prod", Mode::Exclusive),
         part("deploy/test", Mode::Shared),
     ])

@@ -4,7 +4,7 @@ use super::fields::{Field, Fields, put_rows};
 use super::registers::{RegisterError, Registers};
 use super::{opcodes as n, put_execute, put_int};
 use crate::protocol::answer::Blocker;
-use crate::query::{HolderView, LockView, PlaceView, Verdict, WaiterView};
+use crate::query::{HolderView, LockView, PositionView, Verdict, WaiterView};
 use bytes::BytesMut;
 
 fields! {
@@ -74,7 +74,7 @@ pub(super) fn put_verdict(out: &mut BytesMut, verdict: &Verdict) {
 }
 
 /// Writes the position of a waiting claim, or nothing if it does not wait any more.
-pub(super) fn put_position(out: &mut BytesMut, place: Option<&PlaceView>) {
+pub(super) fn put_position(out: &mut BytesMut, place: Option<&PositionView>) {
     let Some(place) = place else {
         return;
     };

@@ -11,9 +11,11 @@ use crate::base::ids::{Ballot, NodeId, Slot, SnapshotId, TraceId};
 use crate::base::limits::PROPOSALS_MAX;
 use crate::base::time::ClusterTime;
 use crate::config::ConfigVersion;
-use crate::entry::{Entry, Start};
+use crate::entry::{Entry, LeadershipStart};
 use crate::replica::fitness::Fitness;
-use crate::replica::message::{Beat, Digest, Message, Proposal, Refused, Report, TimeHeard};
+use crate::replica::message::{
+    AcceptedReport, LeaderBeat, Message, ObservedTime, Proposal, ProposalRefusal, StateDigest,
+};
 use alloc::vec::Vec;
 use bytes::Bytes;
 use core::fmt;
@@ -25,15 +27,15 @@ use serde::{Deserialize, Serialize};
 const PARTS_MAX: usize = PROPOSALS_MAX;
 
 /// The length of a part.
-type Len = u32;
+type PartLen = u32;
 /// Of each entry its slot, its ballot, and its length.
-type ReportList = BoundedVec<(Slot, Ballot, Len)>;
+type ReportList = BoundedVec<(Slot, Ballot, PartLen)>;
 /// Of each command its number, its trace id or 0, and its length.
-type ProposalList = BoundedVec<(u64, TraceId, Len)>;
+type ProposalList = BoundedVec<(u64, TraceId, PartLen)>;
 
 /// Defines the head of each message, and both conversions. A row names the fields that the head has
 /// as they are. After `+` follows a list or raw bytes, with the type that stands for them in the
-/// head. The methods of [`Sending`] and [`FrameReader`] with the name of that field convert them.
+/// head. The methods of [`FrameWriter`] and [`FrameReader`] with the name of that field convert them.
 macro_rules! heads {
     ($($variant:ident($($field:ident: $type:ty),*) $(+ $last:ident: $listed:ty)?;)*) => {
         /// The head of a message.
@@ -44,7 +46,7 @@ macro_rules! heads {
 
         impl MessageHead {
             /// The head of `message`. Its raw bytes are added to `parts` without a copy.
-            pub(super) fn of(message: &Message, parts: &mut Sending) -> Self {
+            pub(super) fn of(message: &Message, parts: &mut FrameWriter) -> Self {
                 match message {
                     $(Message::$variant { $($field,)* $($last)? } => {
                         Self::$variant($(*$field,)* $(parts.$last($last))?)
@@ -66,27 +68,27 @@ macro_rules! heads {
 
 // The order of the rows is their number on the wire, from 0. New ones go to the end.
 heads! {
-    Ping(round: u64, beat: Beat, decided: Slot, mark: ConfigVersion, digest: Option<Digest>);
-    Pong(round: u64, promised: Ballot, beat: Beat, decided: Slot, clock_ns: u64, fitness: Fitness);
+    Ping(round: u64, beat: LeaderBeat, decided: Slot, mark: ConfigVersion, digest: Option<StateDigest>);
+    Pong(round: u64, promised: Ballot, beat: LeaderBeat, decided: Slot, clock_ns: u64, fitness: Fitness);
     PreVote(ballot: Ballot, decided: Slot);
     PreVoteReply(ballot: Ballot, granted: bool, promised: Ballot);
     Prepare(ballot: Ballot, from: Option<Slot>, goes_on: bool);
     Promise(
-        ballot: Ballot, first: Slot, next: Option<Slot>, decided: Slot, heard: TimeHeard,
-        started: Start
+        ballot: Ballot, first: Slot, next: Option<Slot>, decided: Slot, heard: ObservedTime,
+        started: LeadershipStart
     ) + reports: ReportList;
-    Accept(ballot: Ballot, base: Slot, first: Slot, commit: Slot) + entries: BoundedVec<Len>;
+    Accept(ballot: Ballot, base: Slot, first: Slot, commit: Slot) + entries: BoundedVec<PartLen>;
     Accepted(ballot: Ballot, upto: Slot);
     Nack(ballot: Ballot, promised: Ballot, want: Slot);
     CatchUp(from: Slot);
-    Decided(first: Slot, decided: Slot) + entries: BoundedVec<Len>;
+    Decided(first: Slot, decided: Slot) + entries: BoundedVec<PartLen>;
     ReadIndex(nonce: u64);
     ReadAt(nonce: u64, slot: Slot, stamp: ClusterTime);
     Forward() + proposals: ProposalList;
-    Refuse(reason: Refused) + numbers: BoundedVec<u64>;
+    Refuse(reason: ProposalRefusal) + numbers: BoundedVec<u64>;
     SnapshotOffer(id: SnapshotId, chunks: u32);
     SnapshotGet(id: SnapshotId, index: u32);
-    SnapshotChunk(id: SnapshotId, index: u32) + bytes: Len;
+    SnapshotChunk(id: SnapshotId, index: u32) + bytes: PartLen;
     HandOver(to: Option<NodeId>);
     TakeOver(ballot: Ballot);
     Outranked(ballot: Ballot, promised: Ballot);
@@ -95,20 +97,20 @@ heads! {
 
 /// Gathers the parts of a frame in order.
 #[derive(Default)]
-pub(super) struct Sending(pub(super) Vec<Bytes>);
+pub(super) struct FrameWriter(pub(super) Vec<Bytes>);
 
-impl Sending {
-    fn bytes(&mut self, bytes: &Bytes) -> Len {
+impl FrameWriter {
+    fn bytes(&mut self, bytes: &Bytes) -> PartLen {
         self.0.push(bytes.clone());
-        Len::try_from(bytes.len()).expect("a part is smaller than a frame")
+        PartLen::try_from(bytes.len()).expect("a part is smaller than a frame")
     }
 
-    fn entries(&mut self, entries: &[Entry]) -> BoundedVec<Len> {
+    fn entries(&mut self, entries: &[Entry]) -> BoundedVec<PartLen> {
         BoundedVec::of(entries.iter().map(|entry| self.bytes(entry.bytes())))
     }
 
-    fn reports(&mut self, reports: &[Report]) -> ReportList {
-        let report = |one: &Report| (one.slot, one.ballot, self.bytes(one.entry.bytes()));
+    fn reports(&mut self, reports: &[AcceptedReport]) -> ReportList {
+        let report = |one: &AcceptedReport| (one.slot, one.ballot, self.bytes(one.entry.bytes()));
         BoundedVec::of(reports.iter().map(report))
     }
 
@@ -133,7 +135,7 @@ impl<'a> FrameReader<'a> {
         Self { frame, at }
     }
 
-    fn bytes(&mut self, len: Len) -> Result<Bytes, FrameError> {
+    fn bytes(&mut self, len: PartLen) -> Result<Bytes, FrameError> {
         let found = self.frame.len();
         let expected = usize::try_from(len).map_or(usize::MAX, |len| self.at.saturating_add(len));
         if expected > found {
@@ -144,18 +146,18 @@ impl<'a> FrameReader<'a> {
         Ok(part)
     }
 
-    fn entry(&mut self, len: Len) -> Result<Entry, FrameError> {
+    fn entry(&mut self, len: PartLen) -> Result<Entry, FrameError> {
         let offset = self.at;
         Entry::parse(self.bytes(len)?).map_err(|error| FrameError::Entry { offset, error })
     }
 
-    fn entries(&mut self, list: BoundedVec<Len>) -> Result<Vec<Entry>, FrameError> {
+    fn entries(&mut self, list: BoundedVec<PartLen>) -> Result<Vec<Entry>, FrameError> {
         list.0.into_iter().map(|len| self.entry(len)).collect()
     }
 
-    fn reports(&mut self, list: ReportList) -> Result<Vec<Report>, FrameError> {
+    fn reports(&mut self, list: ReportList) -> Result<Vec<AcceptedReport>, FrameError> {
         let report = |(slot, ballot, len)| {
-            Ok(Report {
+            Ok(AcceptedReport {
                 slot,
                 ballot,
                 entry: self.entry(len)?,

@@ -5,7 +5,7 @@
 //! once. The header of every later frame repeats them, and a frame with another header ends the
 //! link.
 
-use super::{FrameError, Header, VERSION, cluster_hash};
+use super::{FrameError, FrameHeader, VERSION, cluster_hash};
 use crate::base::ids::{Boot, ClusterId, Epoch, GroupId, Incarnation, NodeId};
 use crate::base::level::Level;
 use crate::base::limits::MEMBERS_MAX;
@@ -41,8 +41,8 @@ pub struct Hello {
 }
 
 /// The header of a frame with a founding message. There is no epoch and no start at that time.
-pub fn bootstrap_header(message: &BootstrapMessage) -> Header {
-    Header {
+pub fn bootstrap_header(message: &BootstrapMessage) -> FrameHeader {
+    FrameHeader {
         group: GroupId::new(0),
         cluster: cluster_hash(message.cluster),
         epoch: Epoch::new(0),
@@ -54,8 +54,8 @@ pub fn bootstrap_header(message: &BootstrapMessage) -> Header {
 
 impl Hello {
     /// The header that all frames of this sender must have.
-    pub fn header(&self) -> Header {
-        Header {
+    pub fn header(&self) -> FrameHeader {
+        FrameHeader {
             group: GroupId::new(0),
             cluster: cluster_hash(self.cluster),
             epoch: self.epoch,
@@ -78,7 +78,7 @@ impl Hello {
     }
 
     /// Checks that a later frame has this sender's header.
-    pub fn check(&self, found: &Header) -> Result<(), FrameError> {
+    pub fn check(&self, found: &FrameHeader) -> Result<(), FrameError> {
         let (expected, found) = (self.header(), *found);
         if expected == found {
             Ok(())
@@ -253,7 +253,7 @@ impl PeerHandshake {
     }
 
     /// The header of all frames that this server sends.
-    pub fn header(&self) -> Header {
+    pub fn header(&self) -> FrameHeader {
         self.hello(self.config.me()).header()
     }
 

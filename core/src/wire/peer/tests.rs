@@ -6,9 +6,11 @@ use crate::base::ids::{Ballot, COUNTED_BELOW, ChangeId, NodeId, Round, Slot, Sna
 use crate::base::limits::PROPOSALS_MAX;
 use crate::base::time::ClusterTime;
 use crate::config::ConfigVersion;
-use crate::entry::{Entry, EntryKind, Start};
-use crate::replica::fitness::{Fitness, Space};
-use crate::replica::message::{Beat, Digest, Proposal, Refused, Report, TimeHeard};
+use crate::entry::{Entry, EntryKind, LeadershipStart};
+use crate::replica::fitness::{DiskSpace, Fitness};
+use crate::replica::message::{
+    AcceptedReport, LeaderBeat, ObservedTime, Proposal, ProposalRefusal, StateDigest,
+};
 use alloc::string::String;
 use alloc::{format, vec};
 use core::fmt::Write;
@@ -16,8 +18,8 @@ use proptest::prelude::*;
 
 mod hello;
 
-fn header() -> Header {
-    Header {
+fn header() -> FrameHeader {
+    FrameHeader {
         group: GroupId::new(0),
         cluster: cluster_hash(ClusterId([7; 16])),
         epoch: Epoch::new(1),
@@ -35,8 +37,8 @@ fn ballot(round: u64) -> Ballot {
     }
 }
 
-fn beat() -> Beat {
-    Beat {
+fn beat() -> LeaderBeat {
+    LeaderBeat {
         ballot: ballot(5),
         beat: 300,
         stamp: ClusterTime::from_nanos(1 << 40),
@@ -53,7 +55,7 @@ fn snapshot() -> SnapshotId {
 const fn fitness() -> Fitness {
     Fitness {
         hears_quorum: true,
-        space: Space::Low,
+        space: DiskSpace::Low,
         stops: false,
         disk_us: 300,
     }
@@ -69,20 +71,20 @@ fn entry(text: &'static [u8]) -> Entry {
 fn samples() -> Vec<(&'static str, Message)> {
     let slot = Slot::new;
     let reports = vec![
-        Report { slot: slot(8), ballot: ballot(4), entry: entry(b"old") },
-        Report { slot: slot(9), ballot: ballot(5), entry: Entry::new(EntryKind::Noop, ClusterTime::ZERO, &[]) },
+        AcceptedReport { slot: slot(8), ballot: ballot(4), entry: entry(b"old") },
+        AcceptedReport { slot: slot(9), ballot: ballot(5), entry: Entry::new(EntryKind::Noop, ClusterTime::ZERO, &[]) },
     ];
     let proposals = vec![
         Proposal { number: 1, command: Bytes::from_static(b"take"), trace: TraceId(0x4bf9_2f35_77b3_4da6_a3ce_929d_0e0e_4736) },
         Proposal { number: 2, command: Bytes::new(), trace: TraceId::default() },
     ];
     let stamp = ClusterTime::from_nanos(77);
-    let heard = TimeHeard { ballot: ballot(5), stamp };
-    let started = Start { ballot: ballot(4), slot: slot(4) };
+    let heard = ObservedTime { ballot: ballot(5), stamp };
+    let started = LeadershipStart { ballot: ballot(4), slot: slot(4) };
     let mark = ConfigVersion { change: ChangeId::new(5), hash: 300 };
     vec![
         ("ping", Message::Ping { round: 1, beat: beat(), decided: slot(7), mark, digest: None }),
-        ("ping_digest", Message::Ping { round: 1, beat: beat(), decided: slot(7), mark, digest: Some(Digest { slot: slot(256), hash: 5 }) }),
+        ("ping_digest", Message::Ping { round: 1, beat: beat(), decided: slot(7), mark, digest: Some(StateDigest { slot: slot(256), hash: 5 }) }),
         ("pong", Message::Pong { round: 1, promised: ballot(6), beat: beat(), decided: slot(7), clock_ns: 12_345, fitness: fitness() }),
         ("pre_vote", Message::PreVote { ballot: ballot(6), decided: slot(7) }),
         ("pre_vote_reply", Message::PreVoteReply { ballot: ballot(6), granted: false, promised: ballot(7) }),
@@ -97,31 +99,31 @@ fn samples() -> Vec<(&'static str, Message)> {
         ("read_index", Message::ReadIndex { nonce: 1 << 33 }),
         ("read_at", Message::ReadAt { nonce: 1 << 33, slot: slot(9), stamp }),
         ("forward", Message::Forward { proposals }),
-        ("refuse", Message::Refuse { numbers: vec![1, 2], reason: Refused::Busy }),
+        ("refuse", Message::Refuse { numbers: vec![1, 2], reason: ProposalRefusal::Busy }),
         ("snapshot_offer", Message::SnapshotOffer { id: snapshot(), chunks: 3 }),
         ("snapshot_get", Message::SnapshotGet { id: snapshot(), index: 2 }),
         ("snapshot_chunk", Message::SnapshotChunk { id: snapshot(), index: 2, bytes: Bytes::from_static(b"locks") }),
-        ("refuse_not_leader", Message::Refuse { numbers: vec![3], reason: Refused::NotLeader }),
+        ("refuse_not_leader", Message::Refuse { numbers: vec![3], reason: ProposalRefusal::NotLeader }),
         ("hand_over", Message::HandOver { to: Some(NodeId::new(3)) }),
         ("hand_over_to_any", Message::HandOver { to: None }),
-        ("refuse_disk_full", Message::Refuse { numbers: vec![4], reason: Refused::DiskFull }),
-        ("pong_full", Message::Pong { round: 1, promised: ballot(6), beat: beat(), decided: slot(7), clock_ns: 12_345, fitness: Fitness { space: Space::Full, ..fitness() } }),
+        ("refuse_disk_full", Message::Refuse { numbers: vec![4], reason: ProposalRefusal::DiskFull }),
+        ("pong_full", Message::Pong { round: 1, promised: ballot(6), beat: beat(), decided: slot(7), clock_ns: 12_345, fitness: Fitness { space: DiskSpace::Full, ..fitness() } }),
         ("take_over", Message::TakeOver { ballot: ballot(6) }),
         ("outranked", Message::Outranked { ballot: ballot(6), promised: ballot(7) }),
         ("snapshot_wish", Message::SnapshotWanted { from: Slot::new(90) }),
     ]
 }
 
-fn bodies() -> Vec<(&'static str, Body)> {
+fn bodies() -> Vec<(&'static str, FrameBody)> {
     let messages = samples().into_iter();
     let mut bodies: Vec<_> = messages
-        .map(|(name, message)| (name, Body::Message(message)))
+        .map(|(name, message)| (name, FrameBody::Message(message)))
         .collect();
     bodies.extend(hello::samples());
     bodies
 }
 
-fn bytes_of(body: &Body) -> Bytes {
+fn bytes_of(body: &FrameBody) -> Bytes {
     encode(&header(), body).to_bytes()
 }
 
@@ -168,7 +170,7 @@ fn an_entry_is_never_copied() {
     assert_eq!(encoded.parts[0].as_ptr(), one.bytes().as_ptr(), "written");
 
     let frame = encoded.to_bytes();
-    let Body::Message(Message::Decided { entries, .. }) = parse(&frame).unwrap().body else {
+    let FrameBody::Message(Message::Decided { entries, .. }) = parse(&frame).unwrap().body else {
         panic!("a decided frame was written");
     };
     let inside = frame.as_ptr_range();
@@ -214,7 +216,7 @@ fn a_number_that_no_server_counts_to_is_refused() {
         from: None,
         goes_on: false,
     };
-    let said = |message| parse(&bytes_of(&Body::Message(message)));
+    let said = |message| parse(&bytes_of(&FrameBody::Message(message)));
     assert!(said(prepare(COUNTED_BELOW - 1)).is_ok());
     let catch_up = Message::CatchUp {
         from: Slot::new(u64::MAX),
@@ -276,7 +278,7 @@ fn bytes_after_the_last_part_are_refused() {
 #[test]
 fn a_number_with_needless_bytes_is_refused() {
     let message = Message::ReadIndex { nonce: 1 };
-    let mut frame = bytes_of(&Body::Message(message)).to_vec();
+    let mut frame = bytes_of(&FrameBody::Message(message)).to_vec();
     assert_eq!(frame.pop(), Some(1));
     frame.extend_from_slice(&[0x81, 0]); // one, in two bytes
     let len = u32::try_from(frame.len() - 8).unwrap();
@@ -290,9 +292,12 @@ fn a_number_with_needless_bytes_is_refused() {
 fn a_list_longer_than_any_stops_being_read() {
     let head = [14, 0, 0x81, 0x80, 1]; // Refuse, NotLeader, 16385 numbers
     assert_eq!(PROPOSALS_MAX, 16_384);
-    let mut frame = encode(&header(), &Body::Message(Message::ReadIndex { nonce: 0 }))
-        .head
-        .to_vec();
+    let mut frame = encode(
+        &header(),
+        &FrameBody::Message(Message::ReadIndex { nonce: 0 }),
+    )
+    .head
+    .to_vec();
     frame.truncate(HEADER_BYTES);
     frame.extend_from_slice(&head);
     frame.resize(frame.len() + PROPOSALS_MAX + 1, 0);
@@ -304,7 +309,7 @@ fn a_list_longer_than_any_stops_being_read() {
 
 #[test]
 fn another_version_kind_or_reserved_byte_is_named() {
-    let whole = bytes_of(&Body::Message(Message::ReadIndex { nonce: 0 }));
+    let whole = bytes_of(&FrameBody::Message(Message::ReadIndex { nonce: 0 }));
     let refusals = [
         (8, FrameError::Version { found: 9 }),
         (9, FrameError::Kind { found: 9 }),
@@ -332,8 +337,8 @@ fn a_full_batch_fits_a_frame() {
         entries,
         commit: Slot::new(0),
     };
-    let frame = bytes_of(&Body::Message(message.clone()));
-    assert_eq!(parse(&frame).unwrap().body, Body::Message(message));
+    let frame = bytes_of(&FrameBody::Message(message.clone()));
+    assert_eq!(parse(&frame).unwrap().body, FrameBody::Message(message));
 }
 
 proptest! {
@@ -392,8 +397,8 @@ proptest! {
         let proposal = |command: &Bytes| Proposal { number: first, command: command.clone(), trace: TraceId(u128::MAX) };
         let proposals = commands.iter().map(proposal).collect();
         for message in [accept, Message::Forward { proposals }] {
-            let frame = bytes_of(&Body::Message(message.clone()));
-            prop_assert_eq!(parse(&frame).unwrap().body, Body::Message(message));
+            let frame = bytes_of(&FrameBody::Message(message.clone()));
+            prop_assert_eq!(parse(&frame).unwrap().body, FrameBody::Message(message));
         }
     }
 }

@@ -1,10 +1,10 @@
 //! The clients that send requests.
 
-use super::{Book, command};
+use super::{Clients, command};
 use crate::observe::Observation;
-use crate::strategy::{Number, Sender};
+use crate::strategy::{RequestNumber, Sender};
 use tenure_core::base::ids::{RequestId, RequestSeq, SessionId, ZoneId};
-use tenure_core::protocol::command::{Client, Command, Operation};
+use tenure_core::protocol::command::{Command, Operation, RetryIdentity};
 
 /// A client with a session.
 pub(super) struct Caller {
@@ -32,7 +32,7 @@ impl Caller {
     }
 }
 
-impl Book {
+impl Clients {
     pub(super) fn look_at_callers(&mut self, at: &Observation) {
         for caller in &mut self.callers {
             let waiting = at.tickets.iter().map(|(.., view)| view.session);
@@ -55,8 +55,8 @@ impl Book {
             _ => return false,
         };
         let asks = match command.client {
-            Client::Session { id, .. } => Some(id),
-            Client::None | Client::Key(_) => None,
+            RetryIdentity::Session { id, .. } => Some(id),
+            RetryIdentity::None | RetryIdentity::Key(_) => None,
         };
         let these = self.callers.iter_mut().filter(|one| {
             !one.threads && one.zone == command.zone && [asks, converted].contains(&Some(one.id))
@@ -74,27 +74,27 @@ impl Book {
         command(zone, client, operation)
     }
 
-    pub(super) fn client(&mut self, sender: &Sender, zone: ZoneId) -> Client {
+    pub(super) fn client(&mut self, sender: &Sender, zone: ZoneId) -> RetryIdentity {
         match sender {
-            Sender::Anonymous => Client::None,
+            Sender::Anonymous => RetryIdentity::None,
             Sender::Named => {
                 self.names += 1;
-                Client::Key(RequestId::new(self.names))
+                RetryIdentity::Key(RequestId::new(self.names))
             }
             Sender::Session { nth, number } => self.number(*nth, number, zone),
         }
     }
 
-    fn number(&mut self, nth: u8, number: &Number, zone: ZoneId) -> Client {
+    fn number(&mut self, nth: u8, number: &RequestNumber, zone: ZoneId) -> RetryIdentity {
         let Some(caller) = self.caller(nth, |caller| caller.zone == zone) else {
-            return Client::None;
+            return RetryIdentity::None;
         };
         let caller = &mut self.callers[caller];
         let seq = match number {
-            Number::Beyond => caller.done + self.window + 1,
-            Number::Confirmed if caller.done > 0 => caller.done,
-            Number::Confirmed => caller.next,
-            Number::Next { unconfirmed } => {
+            RequestNumber::Beyond => caller.done + self.window + 1,
+            RequestNumber::Confirmed if caller.done > 0 => caller.done,
+            RequestNumber::Confirmed => caller.next,
+            RequestNumber::Next { unconfirmed } => {
                 let seq = caller.next;
                 caller.next += 1;
                 let done = (seq - 1).saturating_sub(u64::from(*unconfirmed));
@@ -102,7 +102,7 @@ impl Book {
                 seq
             }
         };
-        Client::Session {
+        RetryIdentity::Session {
             id: caller.id,
             seq: RequestSeq::new(seq),
             done_through: RequestSeq::new(caller.done),

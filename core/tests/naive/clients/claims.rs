@@ -1,15 +1,17 @@
 //! The claims and conversions that drawn numbers mean.
 
 use super::metadata::tags_of;
-use super::{Book, command, zone_of};
+use super::{Clients, command, zone_of};
 use crate::strategy::Claim;
 use bytes::Bytes;
 use tenure_core::base::ids::ZoneId;
 use tenure_core::base::limits::{GRACE_MS_MIN, PRIORITY_MAX};
-use tenure_core::protocol::command::{Acquire, Client, Command, Convert, Life, Mode, Operation};
-use tenure_core::protocol::lock_set::{Part, Parts};
+use tenure_core::protocol::command::{
+    Acquire, Command, Convert, Lifetime, Mode, Operation, RetryIdentity,
+};
+use tenure_core::protocol::lock_set::{LockSet, Part};
 
-impl Book {
+impl Clients {
     pub(super) fn claim(&mut self, claim: &Claim) -> Command {
         let mut parts: Vec<Part> = Vec::new();
         // A re-entrant claim has one lock of few, since two such claims seldom meet otherwise.
@@ -30,20 +32,20 @@ impl Book {
         }
         let zone = zone_of(claim.zone);
         let client = self.client(&claim.sender, zone);
-        let in_session = matches!(client, Client::Session { .. });
+        let in_session = matches!(client, RetryIdentity::Session { .. });
         // Static grants with a key may have no client that knows of them.
-        let named = matches!(client, Client::Key(_));
+        let named = matches!(client, RetryIdentity::Key(_));
         let life = match claim.life {
-            0 => Life::Static,
-            1..=3 if named => Life::Static,
-            1 | 2 => Life::Lease {
+            0 => Lifetime::Static,
+            1..=3 if named => Lifetime::Static,
+            1 | 2 => Lifetime::Lease {
                 ttl_ms: ttl_of(claim.life),
             },
-            6.. => Life::Fixed {
+            6.. => Lifetime::Fixed {
                 ms: ttl_of(claim.life),
             },
-            _ if in_session => Life::Session,
-            _ => Life::Lease {
+            _ if in_session => Lifetime::Session,
+            _ => Lifetime::Lease {
                 ttl_ms: ttl_of(claim.life),
             },
         };
@@ -51,11 +53,11 @@ impl Book {
             .iter()
             .any(|part| matches!(part.mode, Mode::Permits { .. }));
         let claim = Acquire {
-            parts: Parts::new(parts).expect("a claim"),
+            parts: LockSet::new(parts).expect("a claim"),
             life,
             wait_ms: wait_of(claim.wait),
             holder: Bytes::from(format!("holder {}", self.command_ids + 1)),
-            reentrant: enters && life == Life::Session && !by_number,
+            reentrant: enters && life == Lifetime::Session && !by_number,
             delay_ms: delay_of(claim.delay),
             priority: priority_of(claim.priority),
             tolerates: tags_of(claim.tolerates),
@@ -83,7 +85,7 @@ impl Book {
         }
         let convert = Convert {
             fence,
-            parts: Parts::new(changed).ok()?,
+            parts: LockSet::new(changed).ok()?,
             wait_ms: wait_of(wait),
         };
         Some((zone, convert))

@@ -1,6 +1,6 @@
 //! Invalid requests, each with a single error.
 
-use super::{Book, cause, zone_of};
+use super::{Clients, cause, zone_of};
 use crate::strategy::{Sender, WRONGS};
 use bytes::Bytes;
 use tenure_core::base::ids::{Fence, SessionId};
@@ -9,10 +9,10 @@ use tenure_core::base::limits::{
     TTL_MS_MIN, VALUE_BYTES_MAX, WAIT_MS_MAX,
 };
 use tenure_core::protocol::command::{
-    Acquire, Command, Convert, Force, Life, Mode, Operation, Write,
+    Acquire, Command, Convert, Force, Lifetime, Mode, Operation, Write,
 };
 use tenure_core::protocol::key::Key;
-use tenure_core::protocol::lock_set::Parts;
+use tenure_core::protocol::lock_set::LockSet;
 
 /// The number of invalid claims, which come first.
 const CLAIMS: u8 = 15;
@@ -20,7 +20,7 @@ const CLAIMS: u8 = 15;
 /// An invalid claim that needs a session.
 const OF_NO_SESSION: u8 = 8;
 
-impl Book {
+impl Clients {
     pub(super) fn wrong(&mut self, sender: &Sender, what: u8) -> Command {
         let key = self.known.keys[0].clone();
         let operation = if what < CLAIMS {
@@ -38,9 +38,9 @@ impl Book {
 }
 
 fn wrong_claim(key: Key, what: u8) -> Acquire {
-    let mut claim = Acquire::of(Parts::one(key.clone(), Mode::Exclusive), Life::Static);
-    let lease = |ttl_ms| Life::Lease { ttl_ms };
-    let fixed = |ms| Life::Fixed { ms };
+    let mut claim = Acquire::of(LockSet::one(key.clone(), Mode::Exclusive), Lifetime::Static);
+    let lease = |ttl_ms| Lifetime::Lease { ttl_ms };
+    let fixed = |ms| Lifetime::Fixed { ms };
     match what {
         0 => claim.life = lease(TTL_MS_MIN - 1),
         1 => claim.life = lease(TTL_MS_MAX + 1),
@@ -50,7 +50,7 @@ fn wrong_claim(key: Key, what: u8) -> Acquire {
         5 => claim.parts = permits(key, 1, PERMITS_MAX + 1),
         6 => claim.reentrant = true,
         7 => claim.holder = Bytes::from(vec![b'h'; 129]),
-        OF_NO_SESSION => claim.life = Life::Session,
+        OF_NO_SESSION => claim.life = Lifetime::Session,
         9 => claim.delay_ms = LOCK_DELAY_MS_MAX + 1,
         10 => claim.priority = PRIORITY_MAX + 1,
         11 => claim.life = fixed(TTL_MS_MIN - 1),
@@ -60,7 +60,7 @@ fn wrong_claim(key: Key, what: u8) -> Acquire {
             claim.any = Some(0);
         }
         _ => {
-            claim.life = Life::Session;
+            claim.life = Lifetime::Session;
             claim.reentrant = true;
             claim.any = Some(0);
         }
@@ -114,6 +114,6 @@ fn wrong_operation(key: Key, what: u8) -> Operation {
 
 const _: () = assert!(WRONGS == CLAIMS + 8);
 
-fn permits(key: Key, n: u32, capacity: u32) -> Parts {
-    Parts::one(key, Mode::Permits { n, capacity })
+fn permits(key: Key, n: u32, capacity: u32) -> LockSet {
+    LockSet::one(key, Mode::Permits { n, capacity })
 }

@@ -1,15 +1,15 @@
 //! What is written on locks.
 
-use super::{Book, zone_of};
-use crate::strategy::Writing;
+use super::{Clients, zone_of};
+use crate::strategy::WriteSpec;
 use bytes::Bytes;
 use tenure_core::base::ids::{Fence, Version, ZoneId};
 use tenure_core::protocol::command::{Command, Operation, Write};
 use tenure_core::protocol::key::Value;
 use tenure_core::protocol::tags::Tags;
 
-impl Book {
-    pub(super) fn write(&mut self, drawn: &Writing) -> Option<Command> {
+impl Clients {
+    pub(super) fn write(&mut self, drawn: &WriteSpec) -> Option<Command> {
         let (zone, fence, key) = match drawn.grant {
             Some(nth) => {
                 let (zone, fence, key) = self.grant(nth, drawn.key)?;

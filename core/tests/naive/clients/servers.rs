@@ -1,20 +1,20 @@
 //! The servers that take the requests, and their numbers.
 
-use super::{Book, command};
-use crate::strategy::{Ask, Asked, LATE, Server};
+use super::{Clients, command};
+use crate::strategy::{LATE, RequestSpec, Server, TimedRequest};
 use tenure_core::base::ids::{Boot, Fence, NodeId, SessionId, TicketId, ZoneId};
 use tenure_core::base::level::Level;
 use tenure_core::base::time::ClusterTime;
 use tenure_core::protocol::answer::{Answer, Event, Grant};
 use tenure_core::protocol::command::{
-    Client, Command, CommandId, Life, Operation, Unheard, Validity,
+    Command, CommandId, Lifetime, Operation, RetryIdentity, UndeliveredGrant, Validity,
 };
 
 /// Now and then all servers restart, and number their commands from the beginning.
 const BOOT: u64 = 64;
 
 /// The answer to a client that can ask again: a grant.
-pub(super) struct Named {
+pub(super) struct RetryableGrant {
     zone: ZoneId,
     fence: Fence,
     session: Option<SessionId>,
@@ -22,16 +22,16 @@ pub(super) struct Named {
     request: CommandId,
 }
 
-impl Book {
+impl Clients {
     /// Numbers a command. There is room between two numbers for late commands. Commands from before
     /// a restart of a server are ignored.
-    pub(super) fn command_id(&mut self, ask: &Ask) -> CommandId {
+    pub(super) fn command_id(&mut self, ask: &RequestSpec) -> CommandId {
         self.command_ids += 1;
         let (node, late) = match ask {
-            Ask::KeepAlive { by, .. }
-            | Ask::Detach { by, .. }
-            | Ask::Confirm { by, .. }
-            | Ask::Left { by, .. } => {
+            RequestSpec::KeepAlive { by, .. }
+            | RequestSpec::Detach { by, .. }
+            | RequestSpec::Confirm { by, .. }
+            | RequestSpec::Left { by, .. } => {
                 let Server { node, late } = *by;
                 (
                     u64::from(node),
@@ -50,7 +50,7 @@ impl Book {
 
     /// Sets until when a command may take effect. Commands that servers send on their own have no
     /// limit, and in the first level no command has one.
-    pub(super) fn set_times(&self, command: &mut Command, asked: &Asked, now: u64) {
+    pub(super) fn set_times(&self, command: &mut Command, asked: &TimedRequest, now: u64) {
         let own = matches!(
             command.operation,
             Operation::Confirm { .. }
@@ -66,8 +66,9 @@ impl Book {
     }
 
     /// Lets a renewal name what it follows: the present state of its lease, another one, or none.
-    fn name_predecessor(&self, command: &mut Command, ask: &Ask) {
-        let (Operation::Renew { fence, .. }, Ask::Renew { knows, .. }) = (&command.operation, ask)
+    fn name_predecessor(&self, command: &mut Command, ask: &RequestSpec) {
+        let (Operation::Renew { fence, .. }, RequestSpec::Renew { knows, .. }) =
+            (&command.operation, ask)
         else {
             return;
         };
@@ -96,7 +97,8 @@ impl Book {
                 Event::Answered { command_id, answer } => {
                     let asked = commands.iter().find(|one| one.command_id == *command_id);
                     let client = asked.map(|one| one.client);
-                    let Some(client) = client.filter(|client| *client != Client::None) else {
+                    let Some(client) = client.filter(|client| *client != RetryIdentity::None)
+                    else {
                         continue;
                     };
                     let session = client.session();
@@ -133,7 +135,7 @@ impl Book {
     }
 
     fn note_named(&mut self, grant: &Grant, session: Option<SessionId>, request: CommandId) {
-        self.named_grants.push(Named {
+        self.named_grants.push(RetryableGrant {
             zone: grant.zone,
             fence: grant.fence,
             session,
@@ -144,22 +146,22 @@ impl Book {
     /// The report that a client did not get one of the last answers with a static grant.
     pub(super) fn unheard(&self, nth: u8) -> Option<Command> {
         let living = self.grants.iter().rev().take(self.living);
-        let endless = living.filter(|grant| grant.life == Life::Static);
+        let endless = living.filter(|grant| grant.life == Lifetime::Static);
         let endless: Vec<(ZoneId, Fence)> =
             endless.map(|grant| (grant.zone, grant.fence)).collect();
         let last = self.named_grants.iter().rev();
         let last = last.filter(|named| endless.contains(&(named.zone, named.fence)));
-        let last: Vec<&Named> = last.collect();
+        let last: Vec<&RetryableGrant> = last.collect();
         let nth = usize::from(nth).checked_rem(last.len());
         let named = last[nth.filter(|_| self.level >= Level::IN_TIME)?];
-        let unheard = Operation::Unheard(Unheard {
+        let unheard = Operation::Unheard(UndeliveredGrant {
             fence: named.fence,
             session: named.session,
             request: named.request.seq,
         });
         Some(Command {
             command_id: named.request,
-            ..command(named.zone, Client::None, unheard)
+            ..command(named.zone, RetryIdentity::None, unheard)
         })
     }
 

@@ -1,12 +1,12 @@
 //! What a claim gets: all of its locks, or one of them if any is enough.
 
-use super::{Checked, Ledger, Step, Waiting, hold};
+use super::{Checked, Ledger, Step, WaitingClaim, hold};
 use tenure_core::base::ids::{TicketId, ZoneId};
 use tenure_core::machine::TicketView;
 use tenure_core::protocol::answer::{Answer, Event, Grant};
 use tenure_core::protocol::command::Acquire;
 use tenure_core::protocol::key::Key;
-use tenure_core::protocol::lock_set::{Part, Parts};
+use tenure_core::protocol::lock_set::{LockSet, Part};
 
 impl Ledger {
     /// Checks a claim that is granted at once: it gets what it requested, and no lock with a taint
@@ -23,22 +23,24 @@ impl Ledger {
     }
 
     /// The locks in whose queues a claim waits from now on.
-    pub(super) fn waits_for(&self, zone: ZoneId, claim: &Acquire) -> Option<Parts> {
+    pub(super) fn waits_for(&self, zone: ZoneId, claim: &Acquire) -> Option<LockSet> {
         let tolerated = |part: &&Part| self.tolerates(zone, claim, part);
         let open: Vec<Part> = claim.parts.iter().filter(tolerated).cloned().collect();
         let all = open.len() == claim.parts.count();
-        Parts::new(open).ok().filter(|_| all || claim.any.is_some())
+        LockSet::new(open)
+            .ok()
+            .filter(|_| all || claim.any.is_some())
     }
 }
 
 /// Whether these are all locks that a claim should get.
-pub(super) fn is_whole(asked: &Parts, any: bool, given: &Parts) -> bool {
+pub(super) fn is_whole(asked: &LockSet, any: bool, given: &LockSet) -> bool {
     let count = if any { 1 } else { asked.count() };
     let named = |part: &Part| asked.of(&part.key).is_some();
     given.count() == count && given.iter().all(named)
 }
 
-impl Waiting {
+impl WaitingClaim {
     /// Records that a claim for any lock leaves the other queues when one lock is offered. The next
     /// view or the end of the wait shows which lock that is. If the claim was cancelled at once, it
     /// stays unknown.
@@ -88,7 +90,7 @@ impl Waiting {
     }
 }
 
-fn granted_to<'s>(step: &Step<'s>, id: TicketId) -> Option<&'s Parts> {
+fn granted_to<'s>(step: &Step<'s>, id: TicketId) -> Option<&'s LockSet> {
     step.events.iter().find_map(|event| match event {
         Event::Ended {
             ticket,

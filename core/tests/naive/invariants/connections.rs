@@ -1,9 +1,9 @@
 //! Promises about connection locks: a session lasts as long as a server has its client, and at most
 //! for its ttl.
 
-use super::{Alive, Checked, Ledger, Step, hold};
+use super::{Checked, Ledger, LiveSession, Step, hold};
 use tenure_core::base::ids::SessionId;
-use tenure_core::protocol::answer::Taken;
+use tenure_core::protocol::answer::TakenGrant;
 use tenure_core::protocol::command::{Command, CommandId, Operation};
 
 const MS: u64 = 1_000_000;
@@ -15,7 +15,7 @@ pub(super) struct Report {
     ends: u64,
 }
 
-impl Alive {
+impl LiveSession {
     /// Extends the session after a change of leader.
     pub(super) fn lasts_until(&mut self, floor: u64) {
         self.kept = self.kept.max(floor);
@@ -69,7 +69,7 @@ impl Ledger {
         command: &Command,
         id: SessionId,
         ttl_ms: u64,
-        taken: &[Taken],
+        taken: &[TakenGrant],
     ) -> Checked {
         let (now, floor) = (self.now, self.floor());
         let mut all = self.sessions.iter_mut();
@@ -106,7 +106,7 @@ impl Ledger {
     /// Checks that no session outlives its ttl after the last keep-alive, or the last server that
     /// has its client.
     pub(super) fn living_sessions_were_kept_alive(&self, step: &Step<'_>) -> Checked {
-        let over = |one: &&Alive| one.kept <= self.now || one.ends <= self.now;
+        let over = |one: &&LiveSession| one.kept <= self.now || one.ends <= self.now;
         let late = self.sessions.iter().find(over);
         hold(
             late.is_none() || !step.settled,

@@ -1,12 +1,12 @@
 //! Promises about grants that are converted, and about those that operators take.
 
-use super::{Broken, Checked, Held, Ledger, Step, Waiting, hold};
+use super::{Checked, Ledger, LiveGrant, Step, Violation, WaitingClaim, hold};
 use crate::model::{compatible, covers};
 use tenure_core::base::ids::{Fence, ZoneId};
 use tenure_core::protocol::answer::Grant;
 use tenure_core::protocol::command::{Command, Convert, Mode, Operation};
 use tenure_core::protocol::key::Key;
-use tenure_core::protocol::lock_set::{Part, Parts};
+use tenure_core::protocol::lock_set::{LockSet, Part};
 
 impl Ledger {
     /// Records a change to less, or to as much. It keeps the fence.
@@ -29,20 +29,20 @@ impl Ledger {
         &mut self,
         zone: ZoneId,
         convert: &Convert,
-    ) -> Result<Parts, Broken> {
+    ) -> Result<LockSet, Violation> {
         let shown = || format!("{convert:?}");
         let once = self.converts(zone, convert.fence).is_none();
         hold(once, "a grant is converted once at a time", shown)?;
         let held = self.held(zone, convert.fence);
         let Some(held) = held.filter(|held| !is_no_more(&held.parts, &convert.parts)) else {
-            return Err(Broken("a downgrade never waits", shown()));
+            return Err(Violation("a downgrade never waits", shown()));
         };
         Ok(changes(&held.parts, &convert.parts))
     }
 
     /// Records a change to more. It is a new grant with a higher fence than all before. It replaces
     /// the old one for the rest of its time.
-    pub(super) fn hear_more(&mut self, old: Fence, asked: &Parts, grant: &Grant) -> Checked {
+    pub(super) fn hear_more(&mut self, old: Fence, asked: &LockSet, grant: &Grant) -> Checked {
         let shown = || format!("{old} is now {grant:?}");
         let zone = grant.zone;
         let at = self
@@ -83,7 +83,7 @@ impl Ledger {
 
     /// Checks that an operator took exactly the grant that it named. The session of the holder will
     /// learn of it.
-    pub(super) fn hear_force(&mut self, step: &Step<'_>, held: &Held) -> Checked {
+    pub(super) fn hear_force(&mut self, step: &Step<'_>, held: &LiveGrant) -> Checked {
         let mut commands = step.input.commands.iter();
         let asked = commands.any(|command| {
             let Operation::Force(force) = &command.operation else {
@@ -98,7 +98,7 @@ impl Ledger {
         })
     }
 
-    pub(super) fn converts(&self, zone: ZoneId, fence: Fence) -> Option<&Waiting> {
+    pub(super) fn converts(&self, zone: ZoneId, fence: Fence) -> Option<&WaitingClaim> {
         let mut all = self.waiting.iter().filter(|one| one.zone == zone);
         all.find(|one| one.converts == Some(fence))
     }
@@ -158,7 +158,7 @@ const fn permits(mode: Mode) -> u32 {
     }
 }
 
-fn is_no_more(held: &Parts, asked: &Parts) -> bool {
+fn is_no_more(held: &LockSet, asked: &LockSet) -> bool {
     asked.iter().all(|asked| {
         let held = held.of(&asked.key).map(|part| part.mode);
         held.is_some_and(|held| match (held, asked.mode) {
@@ -169,20 +169,20 @@ fn is_no_more(held: &Parts, asked: &Parts) -> bool {
 }
 
 /// The requested changes. The other locks are not waited for.
-fn changes(held: &Parts, asked: &Parts) -> Parts {
+fn changes(held: &LockSet, asked: &LockSet) -> LockSet {
     let held = modes(held);
     let same = |part: &&Part| held.contains(&(&part.key, without_capacity(part.mode)));
     let changed = asked.iter().filter(|part| !same(part)).cloned();
-    Parts::new(changed.collect()).expect("it asks for more")
+    LockSet::new(changed.collect()).expect("it asks for more")
 }
 
-fn with(held: &Parts, asked: &Parts) -> Parts {
+fn with(held: &LockSet, asked: &LockSet) -> LockSet {
     let parts = held.iter().map(|part| asked.of(&part.key).unwrap_or(part));
-    Parts::new(parts.cloned().collect()).expect("a claim stays one")
+    LockSet::new(parts.cloned().collect()).expect("a claim stays one")
 }
 
 /// The mode of each lock, without its capacity, which may change meanwhile.
-pub(super) fn modes(parts: &Parts) -> Vec<(&Key, Mode)> {
+pub(super) fn modes(parts: &LockSet) -> Vec<(&Key, Mode)> {
     parts
         .iter()
         .map(|Part { key, mode }| (key, without_capacity(*mode)))

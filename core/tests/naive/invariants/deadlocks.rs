@@ -1,10 +1,10 @@
 //! No deadlock: if all clients that can act release what they have, every claim is served.
 
-use super::{Checked, Held, Ledger, Step, Waiting, hold};
+use super::{Checked, Ledger, LiveGrant, Step, WaitingClaim, hold};
 use crate::model::compatible;
 use tenure_core::base::ids::{SessionId, TicketId, ZoneId};
 use tenure_core::protocol::command::Mode;
-use tenure_core::protocol::lock_set::{Part, Parts};
+use tenure_core::protocol::lock_set::{LockSet, Part};
 
 impl Ledger {
     pub(super) fn no_session_waits_for_itself(&self, step: &Step<'_>) -> Checked {
@@ -27,10 +27,10 @@ impl Ledger {
         let waiting = self.waiting.iter().filter(|one| one.zone == zone);
         // A claim that has an offer, or was passed over, waits for no other client than its own.
         let waiting = waiting.filter(|one| !one.offered && !one.callers.are_away);
-        let mut waiting: Vec<&Waiting> = waiting.collect();
+        let mut waiting: Vec<&WaitingClaim> = waiting.collect();
         loop {
             let waits = |id: SessionId| waiting.iter().any(|one| one.session == Some(id));
-            let is_kept = |held: &&Held| {
+            let is_kept = |held: &&LiveGrant| {
                 let session = held.session.filter(|id| self.has_one_thread(*id));
                 session.is_some_and(waits)
             };
@@ -40,14 +40,15 @@ impl Ledger {
                 .held
                 .iter()
                 .filter(|held| held.zone == zone && !held.is_static);
-            let kept: Vec<&Held> = held.filter(is_kept).collect();
+            let kept: Vec<&LiveGrant> = held.filter(is_kept).collect();
             let served = waiting.iter().position(|one| {
                 // A claim for any lock waits for no particular holder, and ends with its wait.
                 if one.any {
                     return true;
                 }
-                let is_behind =
-                    |other: &&Waiting| other.stands_before(one) && shares(&other.parts, &one.parts);
+                let is_behind = |other: &&WaitingClaim| {
+                    other.stands_before(one) && shares(&other.parts, &one.parts)
+                };
                 let first = !waiting
                     .iter()
                     .any(|other| other.id != one.id && is_behind(other));
@@ -66,18 +67,18 @@ impl Ledger {
     }
 }
 
-fn is_in_the_way(held: &Held, of: &Waiting) -> bool {
+fn is_in_the_way(held: &LiveGrant, of: &WaitingClaim) -> bool {
     let both = both(&held.parts, &of.parts);
     let mut both = both.iter();
     of.converts != Some(held.fence) && both.any(|(held, asked)| !compatible(*held, *asked))
 }
 
-fn shares(one: &Parts, other: &Parts) -> bool {
+fn shares(one: &LockSet, other: &LockSet) -> bool {
     !both(one, other).is_empty()
 }
 
 /// The modes in which two claims want the locks that both name. Permits are in no deadlock.
-fn both(one: &Parts, other: &Parts) -> Vec<(Mode, Mode)> {
+fn both(one: &LockSet, other: &LockSet) -> Vec<(Mode, Mode)> {
     let both = one.iter().filter_map(|Part { key, mode }| {
         let other = other.of(key)?.mode;
         let by_number = matches!(other, Mode::Permits { .. });

@@ -1,18 +1,18 @@
 //! Promises about retries: a request takes effect once.
 
-use super::{Broken, Ledger, hold};
+use super::{Ledger, Violation, hold};
 use crate::model::is_same;
 use tenure_core::base::ids::{RequestId, RequestSeq, SessionId, ZoneId};
 use tenure_core::base::limits::DEDUPE_MS;
 use tenure_core::protocol::answer::Answer;
-use tenure_core::protocol::command::{Client, Command, Operation};
+use tenure_core::protocol::command::{Command, Operation, RetryIdentity};
 
 const SECOND: u64 = 1_000_000_000;
 
 /// A request with a name, and its first answer.
 pub(super) struct Request {
     zone: ZoneId,
-    name: Name,
+    name: RetryName,
     operation: Operation,
     answer: Answer,
     /// When the name may be used for another request.
@@ -20,7 +20,7 @@ pub(super) struct Request {
 }
 
 #[derive(Clone, Copy, Eq, PartialEq)]
-enum Name {
+enum RetryName {
     Key(RequestId),
     Number(SessionId, RequestSeq),
 }
@@ -32,7 +32,7 @@ impl Ledger {
         &mut self,
         command: &Command,
         answer: &Answer,
-    ) -> Result<bool, Broken> {
+    ) -> Result<bool, Violation> {
         let Some(name) = name_of(command) else {
             return Ok(false);
         };
@@ -65,11 +65,11 @@ impl Ledger {
         Ok(true)
     }
 
-    fn note(&mut self, command: &Command, name: Name, answer: &Answer) {
+    fn note(&mut self, command: &Command, name: RetryName, answer: &Answer) {
         let kept = match (name, answer) {
             (_, Answer::Refused(_)) => return,
-            (Name::Number(..), _) => None,
-            (Name::Key(_), _) => Some(kept_until(self.now)),
+            (RetryName::Number(..), _) => None,
+            (RetryName::Key(_), _) => Some(kept_until(self.now)),
         };
         self.requests.push(Request {
             zone: command.zone,
@@ -108,11 +108,11 @@ const fn kept_until(now: u64) -> u64 {
 }
 
 /// Renewals, keep-alives and confirms are carried out each time.
-const fn name_of(command: &Command) -> Option<Name> {
+const fn name_of(command: &Command) -> Option<RetryName> {
     match (&command.operation, command.client) {
         (Operation::Renew { .. } | Operation::KeepAlive { .. } | Operation::Confirm { .. }, _)
-        | (_, Client::None) => None,
-        (_, Client::Key(id)) => Some(Name::Key(id)),
-        (_, Client::Session { id, seq, .. }) => Some(Name::Number(id, seq)),
+        | (_, RetryIdentity::None) => None,
+        (_, RetryIdentity::Key(id)) => Some(RetryName::Key(id)),
+        (_, RetryIdentity::Session { id, seq, .. }) => Some(RetryName::Number(id, seq)),
     }
 }

@@ -2,13 +2,13 @@
 //! client.
 
 use super::claims::is_whole;
-use super::queue_order::Came;
+use super::queue_order::Arrival;
 use super::revoked::was_revoked_before;
-use super::waiter_presence::Callers;
-use super::{Alive, Checked, Held, Ledger, Step, Waiting, command_of, hold};
+use super::waiter_presence::ClientPresence;
+use super::{Checked, Ledger, LiveGrant, LiveSession, Step, WaitingClaim, command_of, hold};
 use tenure_core::base::ids::{Fence, SessionId, TicketId, ZoneId};
 use tenure_core::protocol::answer::{Answer, Event, Grant, Loss, Refusal};
-use tenure_core::protocol::command::{Client, Command, Life, Operation};
+use tenure_core::protocol::command::{Command, Lifetime, Operation, RetryIdentity};
 
 const MS: u64 = 1_000_000;
 
@@ -17,7 +17,7 @@ impl Ledger {
         self.a_command_is_done_once(step)?;
         self.hear_servers(step);
         let away = self.waiting.iter_mut().filter(|one| one.callers.are_away);
-        away.for_each(Waiting::may_have_any_again);
+        away.for_each(WaitingClaim::may_have_any_again);
         // Renewals come before everything else in an entry (rule 22), even if they are reported
         // later.
         for event in step.events {
@@ -167,7 +167,7 @@ impl Ledger {
         else {
             return hold(false, "a session needs a request", || format!("{id}"));
         };
-        let mut alive = Alive {
+        let mut alive = LiveSession {
             zone,
             id,
             ttl_ms,
@@ -184,7 +184,12 @@ impl Ledger {
     }
 
     /// Checks that a grant is new, or that its own session entered it again.
-    fn hear_grant(&mut self, asked_by: Option<SessionId>, life: Life, grant: &Grant) -> Checked {
+    fn hear_grant(
+        &mut self,
+        asked_by: Option<SessionId>,
+        life: Lifetime,
+        grant: &Grant,
+    ) -> Checked {
         let shown = || format!("{grant:?}");
         if let Some(held) = self.held(grant.zone, grant.fence) {
             let once_more = held.entered > 0 && grant.entered == held.entered + 1;
@@ -196,22 +201,22 @@ impl Ledger {
         }
         self.hear_fence(grant)?;
         let lasts = match life {
-            Life::Lease { ttl_ms: ms } | Life::Fixed { ms } => Some(ms),
-            Life::Static | Life::Session => None,
+            Lifetime::Lease { ttl_ms: ms } | Lifetime::Fixed { ms } => Some(ms),
+            Lifetime::Static | Lifetime::Session => None,
         };
         let whole = match grant.life {
-            Life::Lease { .. } | Life::Static => grant.remaining_ms == lasts,
-            Life::Session => grant.session.is_some(),
-            Life::Fixed { .. } => false,
+            Lifetime::Lease { .. } | Lifetime::Static => grant.remaining_ms == lasts,
+            Lifetime::Session => grant.session.is_some(),
+            Lifetime::Fixed { .. } => false,
         };
         hold(whole, "a wait spends no time to live", shown)?;
-        self.held.push(Held {
+        self.held.push(LiveGrant {
             zone: grant.zone,
             fence: grant.fence,
             parts: grant.parts.clone(),
             session: grant.session,
             life: grant.life,
-            is_static: life == Life::Static,
+            is_static: life == Lifetime::Static,
             ends: lasts.map(|ms| self.now + ms * MS),
             leased_until: lasts.map(|ms| self.now + ms * MS),
             renewals: 0,
@@ -237,7 +242,7 @@ impl Ledger {
         if self.waiting.iter().any(|one| one.id == ticket) {
             return Ok(());
         }
-        let (mut priority, mut any, mut life) = (0, false, Life::Session);
+        let (mut priority, mut any, mut life) = (0, false, Lifetime::Session);
         let (parts, wait_ms, converts) = match &command.operation {
             Operation::Acquire(claim) => {
                 self.may_begin(command.zone)?;
@@ -260,7 +265,7 @@ impl Ledger {
             format!("{ticket}")
         })?;
         let at = self.now;
-        self.waiting.push(Waiting {
+        self.waiting.push(WaitingClaim {
             zone: command.zone,
             id: ticket,
             any_of: any.then(|| parts.clone()),
@@ -268,10 +273,10 @@ impl Ledger {
             any,
             life,
             session: session_of(command.client),
-            came: Came { at, priority },
+            came: Arrival { at, priority },
             ends: at + wait_ms * MS,
             waits_until: at + wait_ms * MS,
-            callers: Callers::of(command),
+            callers: ClientPresence::of(command),
             offered: false,
             converts,
         });
@@ -317,7 +322,7 @@ impl Ledger {
         waiting.offered = true;
         waiting.callers.are_away = false;
         waiting.leave_other_queues(step);
-        let outlives = waiting.session.is_none() || waiting.life == Life::Static;
+        let outlives = waiting.session.is_none() || waiting.life == Lifetime::Static;
         hold(
             outlives,
             "what ends with a session is granted at once",
@@ -433,15 +438,15 @@ impl Ledger {
         )
     }
 
-    pub(super) fn held(&mut self, zone: ZoneId, fence: Fence) -> Option<&mut Held> {
+    pub(super) fn held(&mut self, zone: ZoneId, fence: Fence) -> Option<&mut LiveGrant> {
         let mut all = self.held.iter_mut();
         all.find(|held| (held.zone, held.fence) == (zone, fence))
     }
 }
 
-const fn session_of(client: Client) -> Option<SessionId> {
+const fn session_of(client: RetryIdentity) -> Option<SessionId> {
     match client {
-        Client::Session { id, .. } => Some(id),
-        Client::None | Client::Key(_) => None,
+        RetryIdentity::Session { id, .. } => Some(id),
+        RetryIdentity::None | RetryIdentity::Key(_) => None,
     }
 }

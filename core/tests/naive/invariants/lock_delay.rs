@@ -1,26 +1,26 @@
 //! Promises about the lock delay: a lost grant keeps out for a while the claims that it kept out
 //! before, and no others.
 
-use super::{Checked, Held, Ledger, Step, hold};
+use super::{Checked, Ledger, LiveGrant, Step, hold};
 use crate::model::compatible;
 use tenure_core::base::ids::{Fence, ZoneId};
 use tenure_core::protocol::answer::Grant;
 use tenure_core::protocol::key::Key;
-use tenure_core::protocol::lock_set::Parts;
+use tenure_core::protocol::lock_set::LockSet;
 
 /// A lost grant whose lock delay still lasts.
-pub(super) struct Kept {
+pub(super) struct DelayedGrant {
     zone: ZoneId,
     fence: Fence,
-    parts: Parts,
+    parts: LockSet,
     pub(super) ends: u64,
 }
 
 impl Ledger {
     /// Begins the lock delay of a lost grant.
-    pub(super) fn keep(&mut self, held: &Held) {
+    pub(super) fn keep(&mut self, held: &LiveGrant) {
         if held.delay_ms > 0 {
-            self.kept.push(Kept {
+            self.kept.push(DelayedGrant {
                 zone: held.zone,
                 fence: held.fence,
                 parts: held.parts.clone(),
@@ -31,7 +31,7 @@ impl Ledger {
 
     /// Checks that a new grant is compatible with the lost ones.
     pub(super) fn respects_delays(&self, grant: &Grant) -> Checked {
-        let lasts = |kept: &&Kept| kept.zone == grant.zone && kept.ends > self.now;
+        let lasts = |kept: &&DelayedGrant| kept.zone == grant.zone && kept.ends > self.now;
         for kept in self.kept.iter().filter(lasts) {
             let fits = grant.parts.iter().all(|part| {
                 let lost = kept.parts.of(&part.key);

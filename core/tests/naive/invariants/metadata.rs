@@ -8,13 +8,13 @@ use tenure_core::protocol::command::{Acquire, Command, Operation, Write};
 use tenure_core::protocol::key::Key;
 use tenure_core::protocol::lock_set::Part;
 use tenure_core::protocol::tags::Tags;
-use tenure_core::query::CardView;
+use tenure_core::query::MetadataView;
 
 /// The value, labels and taints of a lock.
-pub(super) struct Written {
+pub(super) struct LockMetadata {
     zone: ZoneId,
     key: Key,
-    card: CardView,
+    card: MetadataView,
 }
 
 impl Ledger {
@@ -41,7 +41,7 @@ impl Ledger {
         let new = version > self.newest;
         self.newest = version;
         let key = key.clone();
-        self.written.push(Written { zone, key, card });
+        self.written.push(LockMetadata { zone, key, card });
         hold(new, "versions only grow", shown)
     }
 
@@ -52,7 +52,7 @@ impl Ledger {
             // A gate is shown with the value, and also without one.
             let alone = (gate != NOTHING.gate).then_some(NOTHING);
             let written = self.card(*zone, &lock.key).cloned().or(alone);
-            let written = written.map(|card| CardView { gate, ..card });
+            let written = written.map(|card| MetadataView { gate, ..card });
             hold(
                 written == lock.card,
                 "what is written on a lock stays",
@@ -73,7 +73,7 @@ impl Ledger {
     /// The size of everything that is written on the locks of a zone, with their names.
     pub(super) fn bytes_written(&self, zone: ZoneId) -> usize {
         let here = self.written.iter().filter(|one| one.zone == zone);
-        let bytes = here.map(|Written { key, card, .. }| {
+        let bytes = here.map(|LockMetadata { key, card, .. }| {
             let tags = [&card.labels, &card.taints].map(|tags| tags.as_bytes().len());
             key.as_bytes().len() + card.value.len() + tags.iter().sum::<usize>()
         });
@@ -82,14 +82,14 @@ impl Ledger {
         bytes.sum::<usize>() + alone.map(|gate| gate.key.as_bytes().len()).sum::<usize>()
     }
 
-    fn card(&self, zone: ZoneId, key: &Key) -> Option<&CardView> {
+    fn card(&self, zone: ZoneId, key: &Key) -> Option<&MetadataView> {
         let mut all = self.written.iter();
         let found = all.find(|one| (one.zone, &one.key) == (zone, key));
         found.map(|one| &one.card)
     }
 }
 
-const NOTHING: CardView = CardView {
+const NOTHING: MetadataView = MetadataView {
     version: Version::new(0),
     value: Bytes::new(),
     fence: Fence::new(0),
@@ -100,7 +100,7 @@ const NOTHING: CardView = CardView {
 
 /// The state after a write. `None` if nothing is left. The fence shows which holder wrote the
 /// value.
-fn after(before: Option<CardView>, write: &Write, version: Version) -> Option<CardView> {
+fn after(before: Option<MetadataView>, write: &Write, version: Version) -> Option<MetadataView> {
     let before = before.unwrap_or(NOTHING);
     let (mut value, mut fence) = (before.value, before.fence);
     if let Some(new) = &write.value {
@@ -111,7 +111,7 @@ fn after(before: Option<CardView>, write: &Write, version: Version) -> Option<Ca
     let labels = write.labels.clone().unwrap_or(before.labels);
     let taints = write.taints.clone().unwrap_or(before.taints);
     let is_left = !(value.is_empty() && labels.is_empty() && taints.is_empty());
-    is_left.then_some(CardView {
+    is_left.then_some(MetadataView {
         version,
         value,
         fence,

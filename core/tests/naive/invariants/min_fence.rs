@@ -4,7 +4,7 @@
 use super::{Checked, Ledger, hold};
 use tenure_core::base::ids::{Fence, ZoneId};
 use tenure_core::protocol::answer::{Answer, Refusal};
-use tenure_core::protocol::command::{Client, Command, Operation};
+use tenure_core::protocol::command::{Command, Operation, RetryIdentity};
 use tenure_core::protocol::key::Key;
 
 /// The highest fence that passed a gate.
@@ -32,7 +32,7 @@ impl Ledger {
                 hold(gate.get() == 0, "a gate is taken away as a whole", shown)?;
             }
             // A retry gets the first answer, even if the gate was removed since.
-            (Answer::Refused(_), _) if command.client != Client::None => return Ok(()),
+            (Answer::Refused(_), _) if command.client != RetryIdentity::None => return Ok(()),
             (Answer::Refused(Refusal::FenceBehind { gate }), fence) => {
                 let late = fence.is_some_and(|fence| fence < highest);
                 let told = late && *gate == highest;

@@ -2,25 +2,25 @@
 //! arrival one minute earlier. So a claim is never overtaken by one of the same priority, or by one
 //! that came nine minutes later.
 
-use super::{Checked, Ledger, Step, Waiting, hold, ticket_of};
+use super::{Checked, Ledger, Step, WaitingClaim, hold, ticket_of};
 use core::cmp::Ordering;
 use tenure_core::base::ids::{TicketId, ZoneId};
 use tenure_core::machine::LockView;
 use tenure_core::protocol::answer::{Answer, Event};
 use tenure_core::protocol::command::{Command, Operation};
 use tenure_core::protocol::key::Key;
-use tenure_core::protocol::lock_set::Parts;
+use tenure_core::protocol::lock_set::LockSet;
 
 const MINUTE: u64 = 60_000_000_000;
 
 /// The arrival of a claim, and its priority.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Came {
+pub(super) struct Arrival {
     pub(super) at: u64,
     pub(super) priority: u8,
 }
 
-impl Came {
+impl Arrival {
     /// The arrival after the priority is taken into account.
     fn counts_as(self) -> i128 {
         i128::from(self.at) - i128::from(self.priority) * i128::from(MINUTE)
@@ -32,7 +32,7 @@ impl Came {
     }
 }
 
-impl Waiting {
+impl WaitingClaim {
     /// Whether a claim is ahead of another: first those with an offer, then conversions, then the
     /// others, and last those whose clients are gone.
     pub(super) fn stands_before(&self, other: &Self) -> bool {
@@ -64,8 +64,9 @@ impl Ledger {
             let one = all.find(|one| one.zone == zone && one.id == waiter.ticket);
             one.filter(|one| one.came.priority == waiter.priority)
         });
-        let line: Option<Vec<&Waiting>> = line.collect();
-        let in_order = |line: Vec<&Waiting>| line.is_sorted_by(|one, next| one.stands_before(next));
+        let line: Option<Vec<&WaitingClaim>> = line.collect();
+        let in_order =
+            |line: Vec<&WaitingClaim>| line.is_sorted_by(|one, next| one.stands_before(next));
         hold(line.is_some_and(in_order), "a line keeps its order", || {
             format!("{lock:?}")
         })
@@ -146,7 +147,7 @@ impl Ledger {
             };
             let came_now = new_claim(step, event, who).is_some_and(|priority| {
                 let at = self.now;
-                passed.converts.is_none() && Came { at, priority }.passes(passed.came)
+                passed.converts.is_none() && Arrival { at, priority }.passes(passed.came)
             });
             let chosen = who.is_some_and(|who| self.was_chosen(zone, who, &lock.key));
             let ahead = who.is_some_and(|who| ahead.contains(&who));
@@ -169,7 +170,7 @@ impl Ledger {
     }
 
     /// The requested modes, if a ticket converts a grant.
-    fn change(&self, zone: ZoneId, ticket: TicketId) -> Option<&Parts> {
+    fn change(&self, zone: ZoneId, ticket: TicketId) -> Option<&LockSet> {
         let mut all = self.waiting.iter();
         let found = all.find(|one| one.zone == zone && one.id == ticket)?;
         found.converts.map(|_| &found.parts)

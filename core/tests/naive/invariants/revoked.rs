@@ -1,24 +1,24 @@
 //! Promises about revoked locks: no holder loses a lock while it may believe that it has it, and no
 //! holder keeps it for longer than it was told.
 
-use super::{Checked, Held, Ledger, Step, Waiting, hold};
+use super::{Checked, Ledger, LiveGrant, Step, WaitingClaim, hold};
 use tenure_core::base::ids::{Fence, SessionId, ZoneId};
 use tenure_core::base::level::Level;
 use tenure_core::base::time::ClusterTime;
-use tenure_core::protocol::answer::{Event, Loss, Taken};
-use tenure_core::protocol::command::{Command, Force, Life, Operation};
+use tenure_core::protocol::answer::{Event, Loss, TakenGrant};
+use tenure_core::protocol::command::{Command, Force, Lifetime, Operation};
 
 const MS: u64 = 1_000_000;
 
 /// A revoked grant.
-pub(super) struct Wanted {
+pub(super) struct Revocation {
     /// The end of the grant. No renewal moves it.
     ends: u64,
     /// Until when the holder may believe that it has the lock, by all answers that it may have got.
     believes: u64,
 }
 
-impl Wanted {
+impl Revocation {
     /// The remaining time, as it is reported. It may be zero in the entry that reports it.
     const fn left_ms(&self, now: u64) -> u64 {
         self.ends.saturating_sub(now) / MS
@@ -42,7 +42,7 @@ impl Ledger {
             _ => None,
         };
         let held = self.held(zone, fence);
-        let held = held.filter(|held| held.life != Life::Static);
+        let held = held.filter(|held| held.life != Lifetime::Static);
         let held = held.map(|held| (held.session, held.ends));
         let (Some((force, after_ms)), Some((session, ends))) = (asked, held) else {
             return hold(false, "only what was looked at is wanted back", shown);
@@ -61,7 +61,7 @@ impl Ledger {
             );
         };
         let held = self.held(zone, fence).expect("it is held");
-        let mut wanted = Wanted {
+        let mut wanted = Revocation {
             ends: believes.max(now + after_ms * MS),
             believes,
         };
@@ -96,7 +96,7 @@ impl Ledger {
         let Some(held) = self.held(command.zone, fence) else {
             return hold(false, "only what is held is renewed", || format!("{fence}"));
         };
-        let Life::Lease { ttl_ms: own } = held.life else {
+        let Lifetime::Lease { ttl_ms: own } = held.life else {
             return hold(false, "only a lease is renewed", || format!("{fence}"));
         };
         let new = match command.operation {
@@ -125,7 +125,7 @@ impl Ledger {
             held.ends = Some(ends.max(floor));
         }
         if !stays || counts {
-            held.life = Life::Lease { ttl_ms: whole };
+            held.life = Lifetime::Lease { ttl_ms: whole };
         }
         hold(
             remaining_ms.is_some() == (stays && counts),
@@ -141,7 +141,7 @@ impl Ledger {
     }
 
     /// Checks that the holder of a revoked grant loses it only after it stopped believing in it.
-    pub(super) fn holder_has_stopped_believing(&self, held: &Held, loss: &Loss) -> Checked {
+    pub(super) fn holder_has_stopped_believing(&self, held: &LiveGrant, loss: &Loss) -> Checked {
         let believes = held.wanted.as_ref().map_or(0, |wanted| wanted.believes);
         let hard = *loss != Loss::Expired;
         hold(
@@ -182,7 +182,7 @@ impl Ledger {
         &mut self,
         zone: ZoneId,
         session: SessionId,
-        told: &[Taken],
+        told: &[TakenGrant],
     ) -> Checked {
         let now = self.now;
         let mut all = self.sessions.iter();
@@ -197,7 +197,7 @@ impl Ledger {
                 let heard = lives.min(now + remaining_ms * MS);
                 wanted.believes = wanted.believes.max(heard);
             }
-            taken.push(Taken {
+            taken.push(TakenGrant {
                 fence,
                 remaining_ms,
             });
@@ -235,7 +235,7 @@ fn is_written_down(
 
 /// Whether the grant of a conversion was revoked in this entry, and that was reported before the
 /// conversion ended.
-pub(super) fn was_revoked_before(step: &Step<'_>, waiting: &Waiting) -> bool {
+pub(super) fn was_revoked_before(step: &Step<'_>, waiting: &WaitingClaim) -> bool {
     let is_end =
         |event: &&Event| matches!(event, Event::Ended { ticket, .. } if *ticket == waiting.id);
     let mut before = step.events.iter().take_while(|event| !is_end(event));

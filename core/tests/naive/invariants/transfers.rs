@@ -1,12 +1,12 @@
 //! Promises about transfers: the holder has the lock until the chosen client gets it, and no other
 //! client in between.
 
-use super::{Checked, Ledger, Step, Waiting, hold};
+use super::{Checked, Ledger, Step, WaitingClaim, hold};
 use crate::model::compatible;
 use tenure_core::base::ids::{Fence, TicketId};
 use tenure_core::protocol::answer::{Answer, Event};
 use tenure_core::protocol::command::{Command, Operation};
-use tenure_core::protocol::lock_set::Parts;
+use tenure_core::protocol::lock_set::LockSet;
 
 impl Ledger {
     pub(super) fn hear_transfer(
@@ -66,7 +66,7 @@ impl Ledger {
         Ok(())
     }
 
-    fn offered(&self, ticket: TicketId) -> Option<&Waiting> {
+    fn offered(&self, ticket: TicketId) -> Option<&WaitingClaim> {
         let mut all = self.waiting.iter();
         all.find(|one| one.id == ticket && one.offered)
     }
@@ -87,7 +87,7 @@ fn served(step: &Step<'_>, command: &Command, to: TicketId) -> Option<Option<Fen
     })
 }
 
-fn are_beside(one: &Parts, other: &Parts) -> bool {
+fn are_beside(one: &LockSet, other: &LockSet) -> bool {
     one.iter().all(|part| {
         let here = other.of(&part.key);
         here.is_none_or(|here| compatible(here.mode, part.mode))

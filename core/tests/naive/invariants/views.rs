@@ -8,7 +8,7 @@ use tenure_core::machine::{LockView, TicketView};
 use tenure_core::protocol::answer::{Answer, Event};
 use tenure_core::protocol::command::{Mode, Operation};
 use tenure_core::protocol::key::Key;
-use tenure_core::protocol::lock_set::{Part, Parts};
+use tenure_core::protocol::lock_set::{LockSet, Part};
 
 impl Ledger {
     pub(super) fn views(&self, step: &Step<'_>) -> Checked {
@@ -130,7 +130,7 @@ impl Ledger {
     }
 
     /// The change that made this grant, if it was made by a conversion in this entry.
-    pub(super) fn changed(&self, zone: ZoneId, fence: Fence) -> Option<&Parts> {
+    pub(super) fn changed(&self, zone: ZoneId, fence: Fence) -> Option<&LockSet> {
         let mut all = self.anew.iter();
         let found = all.find(|one| (one.0, one.1) == (zone, fence));
         found.map(|(.., asked)| asked)

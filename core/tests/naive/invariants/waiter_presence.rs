@@ -1,17 +1,17 @@
 //! Promises to clients that wait without a session, and to those behind them: a connected client
 //! waits until its timeout, and no free lock is kept for a client that is gone.
 
-use super::{Checked, Ledger, Step, Waiting, hold, nanos};
+use super::{Checked, Ledger, Step, WaitingClaim, hold, nanos};
 use tenure_core::base::ids::{Boot, NodeId, TicketId, ZoneId};
 use tenure_core::base::level::Level;
 use tenure_core::base::limits::{ANSWER_MS, OFFER_MS, POSITION_KEPT};
 use tenure_core::protocol::answer::{Answer, Event, Grant};
-use tenure_core::protocol::command::{Client, Command, CommandId, Life, Operation};
+use tenure_core::protocol::command::{Command, CommandId, Lifetime, Operation, RetryIdentity};
 
 const MS: u64 = 1_000_000;
 
 /// The servers that have the client of a claim.
-pub(super) struct Callers {
+pub(super) struct ClientPresence {
     /// The last request that each server took for the claim, except servers that lost the client
     /// since.
     requests: Vec<CommandId>,
@@ -22,7 +22,7 @@ pub(super) struct Callers {
     is_gone_now: bool,
 }
 
-impl Callers {
+impl ClientPresence {
     pub(super) fn of(command: &Command) -> Self {
         Self {
             requests: vec![command.command_id],
@@ -40,7 +40,7 @@ impl Callers {
     }
 }
 
-impl Waiting {
+impl WaitingClaim {
     /// When an offer ends. A conversion gets only one, which lasts longer while a client is there.
     pub(super) fn offer_ends(&self, now: u64, level: Level, boots: &[(NodeId, Boot)]) -> u64 {
         if level >= Level::IN_TIME && self.converts.is_some() && self.callers.are_there(boots) {
@@ -52,11 +52,11 @@ impl Waiting {
     }
 }
 
-impl Waiting {
+impl WaitingClaim {
     /// A session's claim for a static lock is offered the lock, and may return to the queue
     /// without an event.
     pub(super) fn is_asked_in_session(&self) -> bool {
-        self.session.is_some() && self.life == Life::Static
+        self.session.is_some() && self.life == Lifetime::Static
     }
 
     /// A session's claim has lost its client, and keeps its position without one.
@@ -195,10 +195,10 @@ impl Ledger {
     pub(super) fn lasts_as_asked(
         &self,
         step: &Step<'_>,
-        waiting: &Waiting,
+        waiting: &WaitingClaim,
         grant: &Grant,
     ) -> Checked {
-        let is_bound = waiting.life == Life::Static && grant.life == Life::Session;
+        let is_bound = waiting.life == Lifetime::Static && grant.life == Lifetime::Session;
         let is_told = waiting.callers.are_there(&self.boots)
             && Self::was_there(step, waiting.zone, waiting.id);
         hold(
@@ -225,9 +225,9 @@ impl Ledger {
             // A conversion changes no end.
             (
                 Operation::Acquire(_),
-                Client::Key(_) | Client::Session { .. },
+                RetryIdentity::Key(_) | RetryIdentity::Session { .. },
                 Answer::Granted(grant),
-            ) if grant.life == Life::Static => (grant.fence, None, None),
+            ) if grant.life == Lifetime::Static => (grant.fence, None, None),
             _ => return Ok(()),
         };
         let held = self.held(command.zone, fence);
@@ -235,7 +235,7 @@ impl Ledger {
         let is_known = endless.is_some();
         if let Some(held) = endless {
             (held.ends, held.session) = (ends, session);
-            held.life = session.map_or(Life::Static, |_| Life::Session);
+            held.life = session.map_or(Lifetime::Static, |_| Lifetime::Session);
         }
         hold(
             is_known || ends.is_none(),
@@ -259,7 +259,11 @@ impl Ledger {
     }
 
     /// Checks that a waiting client keeps its claim, unless a client or an operator ends it.
-    pub(super) fn waiters_keep_their_claims(&self, step: &Step<'_>, waiting: &Waiting) -> Checked {
+    pub(super) fn waiters_keep_their_claims(
+        &self,
+        step: &Step<'_>,
+        waiting: &WaitingClaim,
+    ) -> Checked {
         let ends_it = |command: &Command| match &command.operation {
             Operation::Cancel { ticket } => *ticket == waiting.id,
             Operation::CloseSession { session } => Some(*session) == waiting.session,

@@ -4,12 +4,12 @@ use super::{Ticket, Zone};
 use tenure_core::protocol::answer::Answer;
 use tenure_core::protocol::command::Acquire;
 use tenure_core::protocol::key::Key;
-use tenure_core::protocol::lock_set::{Part, Parts};
+use tenure_core::protocol::lock_set::{LockSet, Part};
 
 impl Zone {
     /// The locks that a claim may have or wait for, or the taints that keep it out. If any lock is
     /// enough, tainted ones are left out.
-    pub(super) fn open_to(&self, claim: &Acquire) -> Result<Parts, Vec<Answer>> {
+    pub(super) fn open_to(&self, claim: &Acquire) -> Result<LockSet, Vec<Answer>> {
         let (mut open, mut tainted) = (Vec::new(), Vec::new());
         for part in claim.parts.iter() {
             match self.keeps_out(claim, part) {
@@ -20,12 +20,12 @@ impl Zone {
         if claim.any.is_none() && !tainted.is_empty() {
             return Err(tainted);
         }
-        Parts::new(open).map_err(|_| tainted)
+        LockSet::new(open).map_err(|_| tainted)
     }
 
     /// What a claim can get now. A claim waits if another one is ahead of it in the queue of a
     /// lock, even if the lock would be compatible.
-    pub(super) fn can_have(&self, ticket: &Ticket, told: Option<&Parts>) -> Option<Parts> {
+    pub(super) fn can_have(&self, ticket: &Ticket, told: Option<&LockSet>) -> Option<LockSet> {
         let is_free = |part: &Part| {
             self.is_in_front(ticket, &part.key) && self.fits_beside(part, ticket.converts)
         };
@@ -40,15 +40,15 @@ impl Ticket {
     pub(super) fn choose(
         &self,
         is_free: impl Fn(&Part) -> bool,
-        told: Option<&Parts>,
-    ) -> Option<Parts> {
+        told: Option<&LockSet>,
+    ) -> Option<LockSet> {
         let Some(from) = &self.any else {
             return self.parts.iter().all(is_free).then(|| self.parts.clone());
         };
         let free = in_round(&self.parts, from).into_iter();
         let free = free.filter(|part| is_free(part));
-        let free: Vec<Parts> = free
-            .map(|part| Parts::one(part.key.clone(), part.mode))
+        let free: Vec<LockSet> = free
+            .map(|part| LockSet::one(part.key.clone(), part.mode))
             .collect();
         let told = told.filter(|told| free.contains(told));
         told.or(free.first()).cloned()
@@ -56,14 +56,14 @@ impl Ticket {
 }
 
 /// The locks in order, beginning at a starting point.
-fn in_round<'p>(parts: &'p Parts, from: &Key) -> Vec<&'p Part> {
+fn in_round<'p>(parts: &'p LockSet, from: &Key) -> Vec<&'p Part> {
     let is_before = |part: &&Part| part.key.as_bytes() < from.as_bytes();
     let (before, after): (Vec<_>, Vec<_>) = parts.iter().partition(is_before);
     after.into_iter().chain(before).collect()
 }
 
 /// The lock that a claim for any tries first. `None` if only one lock is left.
-pub(super) fn first_choice(claim: &Acquire, open: &Parts) -> Option<Key> {
+pub(super) fn first_choice(claim: &Acquire, open: &LockSet) -> Option<Key> {
     let nth = usize::from(claim.any?) % claim.parts.count();
     let first = claim.parts.iter().nth(nth).filter(|_| open.count() > 1);
     first.map(|part| part.key.clone())

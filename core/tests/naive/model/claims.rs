@@ -1,8 +1,8 @@
 //! Taking locks: what a claim finds, and what it gets.
 
 use super::any_of::first_choice;
-use super::machine_choices::Seen;
-use super::waiter_presence::Callers;
+use super::machine_choices::MachineChoices;
+use super::waiter_presence::ClientPresence;
 use super::{Grant, MS, Nanos, Session, Ticket, Zone, compatible, covers};
 use bytes::Bytes;
 use tenure_core::base::ids::{Fence, SessionId};
@@ -10,9 +10,9 @@ use tenure_core::base::level::Level;
 use tenure_core::config::Access;
 use tenure_core::machine::Limits;
 use tenure_core::protocol::answer::{self, Answer, Blocker, Refusal, Table};
-use tenure_core::protocol::command::{Acquire, Client, Command, Life, Mode};
+use tenure_core::protocol::command::{Acquire, Command, Lifetime, Mode, RetryIdentity};
 use tenure_core::protocol::key::Key;
-use tenure_core::protocol::lock_set::{Part, Parts};
+use tenure_core::protocol::lock_set::{LockSet, Part};
 
 /// How a lock is used.
 #[derive(Clone, Copy, Eq, PartialEq)]
@@ -32,7 +32,7 @@ impl Zone {
         told: Option<&Answer>,
     ) -> Answer {
         let session = session_of(command.client);
-        let callers = Callers::of(command);
+        let callers = ClientPresence::of(command);
         let whole = ticket(
             (session, callers.clone()),
             claim,
@@ -82,7 +82,7 @@ impl Zone {
         self.note_capacities(&claim.parts);
         if let Some(parts) = has {
             let served = Ticket { parts, ..ticket };
-            return Answer::Granted(self.grant(&served, now, Seen::fence(told)));
+            return Answer::Granted(self.grant(&served, now, MachineChoices::fence(told)));
         }
         self.queue(ticket)
     }
@@ -118,7 +118,7 @@ impl Zone {
     }
 
     /// The tables that have no room for a claim.
-    pub(super) fn no_room(&self, parts: &Parts, waits: bool, limits: &Limits) -> Vec<Answer> {
+    pub(super) fn no_room(&self, parts: &LockSet, waits: bool, limits: &Limits) -> Vec<Answer> {
         let waiting = self.waiting_keys();
         let locks = waiting + self.held_keys() + parts.count() > limits.locks;
         let tickets = waits && waiting + parts.count() > limits.tickets;
@@ -232,7 +232,7 @@ impl Zone {
     }
 
     /// Records the capacity of locks that this claim is the first to use.
-    fn note_capacities(&mut self, parts: &Parts) {
+    fn note_capacities(&mut self, parts: &LockSet) {
         for part in parts.iter() {
             if let Mode::Permits { capacity, .. } = part.mode {
                 self.set_capacity(&part.key, capacity);
@@ -254,19 +254,19 @@ impl Zone {
             fence,
             parts: of.parts.clone(),
             life: match of.life {
-                Life::Fixed { .. } => Life::Static,
+                Lifetime::Fixed { .. } => Lifetime::Static,
                 life => life,
             },
-            session: of.session.filter(|_| of.life == Life::Session),
+            session: of.session.filter(|_| of.life == Lifetime::Session),
             holder: of.holder.clone(),
             since: now,
             until: match of.life {
-                Life::Lease { ttl_ms: ms } | Life::Fixed { ms } => Some(now + ms * MS),
-                Life::Static | Life::Session => None,
+                Lifetime::Lease { ttl_ms: ms } | Lifetime::Fixed { ms } => Some(now + ms * MS),
+                Lifetime::Static | Lifetime::Session => None,
             },
             leased_until: match of.life {
-                Life::Lease { ttl_ms } => Some(now + ttl_ms * MS),
-                Life::Static | Life::Session | Life::Fixed { .. } => None,
+                Lifetime::Lease { ttl_ms } => Some(now + ttl_ms * MS),
+                Lifetime::Static | Lifetime::Session | Lifetime::Fixed { .. } => None,
             },
             renewals: 0,
             revoked: None,
@@ -306,7 +306,7 @@ impl Zone {
     }
 
     /// The locks with their current capacities.
-    pub(super) fn with_capacities(&self, parts: &Parts) -> Parts {
+    pub(super) fn with_capacities(&self, parts: &LockSet) -> LockSet {
         let parts = parts.iter().map(|part| Part {
             key: part.key.clone(),
             mode: match (part.mode, self.usage(&part.key)) {
@@ -316,7 +316,7 @@ impl Zone {
                 (mode, _) => mode,
             },
         });
-        Parts::new(parts.collect()).expect("a claim stays one")
+        LockSet::new(parts.collect()).expect("a claim stays one")
     }
 
     /// The holders that a refusal names, if they exclude the claim. Otherwise all that do. A grant
@@ -381,14 +381,14 @@ impl Zone {
 
 /// The ticket of a claim that would wait for these of its locks.
 fn ticket(
-    (session, callers): (Option<SessionId>, Callers),
+    (session, callers): (Option<SessionId>, ClientPresence),
     claim: &Acquire,
-    parts: Parts,
+    parts: LockSet,
     now: Nanos,
     told: Option<&Answer>,
 ) -> Ticket {
     Ticket {
-        id: Seen::ticket(told),
+        id: MachineChoices::ticket(told),
         any: first_choice(claim, &parts),
         parts,
         life: claim.life,
@@ -406,10 +406,10 @@ fn ticket(
     }
 }
 
-pub(super) const fn session_of(client: Client) -> Option<SessionId> {
+pub(super) const fn session_of(client: RetryIdentity) -> Option<SessionId> {
     match client {
-        Client::Session { id, .. } => Some(id),
-        Client::None | Client::Key(_) => None,
+        RetryIdentity::Session { id, .. } => Some(id),
+        RetryIdentity::None | RetryIdentity::Key(_) => None,
     }
 }
 

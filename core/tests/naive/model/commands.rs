@@ -3,7 +3,7 @@
 
 use super::claims::{Usage, one_of, session_of};
 use super::dedup::invalid;
-use super::machine_choices::Seen;
+use super::machine_choices::MachineChoices;
 use super::{Grant, MS, Nanos, Session, Ticket, Zone};
 use crate::event_names::refusal_word;
 use bytes::Bytes;
@@ -19,11 +19,11 @@ use tenure_core::config::Access;
 use tenure_core::machine::Limits;
 use tenure_core::protocol::answer::{self, Answer, Event, Loss, Refusal, Table};
 use tenure_core::protocol::command::{
-    Acquire, Cause, Client, Command, CommandId, Convert, Kill, Life, Mode, Operation, Validity,
-    Write,
+    Acquire, Cause, Command, CommandId, Convert, Kill, Lifetime, Mode, Operation, RetryIdentity,
+    Validity, Write,
 };
 use tenure_core::protocol::key::Key;
-use tenure_core::protocol::lock_set::{Part, Parts};
+use tenure_core::protocol::lock_set::{LockSet, Part};
 
 impl Zone {
     pub(super) fn operate(
@@ -31,7 +31,7 @@ impl Zone {
         command: &Command,
         now: Nanos,
         limits: &Limits,
-        seen: &Seen<'_>,
+        seen: &MachineChoices<'_>,
         said: &mut Vec<Event>,
     ) -> Answer {
         let client = command.client;
@@ -103,7 +103,7 @@ impl Zone {
 
     fn release(
         &mut self,
-        client: Client,
+        client: RetryIdentity,
         key: &Key,
         fence: Fence,
         all: bool,
@@ -127,7 +127,7 @@ impl Zone {
             };
         };
         if grant.entered > 1 && !all {
-            if client == Client::None {
+            if client == RetryIdentity::None {
                 return invalid(told);
             }
             grant.entered -= 1;
@@ -162,7 +162,7 @@ impl Zone {
         let Some(grant) = found else {
             return Answer::Refused(Refusal::NotHeld);
         };
-        let Life::Lease { ttl_ms: own } = grant.life else {
+        let Lifetime::Lease { ttl_ms: own } = grant.life else {
             return Answer::Refused(Refusal::NotLeased);
         };
         let names_last = ttl_ms.is_some() && validity.renewal == Some(grant.renewals);
@@ -184,7 +184,7 @@ impl Zone {
             grant.until = Some(until.max(self.floor));
         }
         if kept.is_none() || counts {
-            grant.life = Life::Lease { ttl_ms };
+            grant.life = Lifetime::Lease { ttl_ms };
         }
         grant.renewals += 1;
         let revoked_ms = grant.left_ms(now);
@@ -201,7 +201,7 @@ impl Zone {
     /// Cancels a ticket. Only its own session can cancel a session's ticket.
     fn cancel(
         &mut self,
-        client: Client,
+        client: RetryIdentity,
         ticket: TicketId,
         now: Nanos,
         said: &mut Vec<Event>,
@@ -243,7 +243,7 @@ impl Zone {
             true => ticket,
             false => self.as_served(ticket.clone(), ticket.parts),
         };
-        let grant = Answer::Granted(self.grant(&ticket, now, Seen::fence(told)));
+        let grant = Answer::Granted(self.grant(&ticket, now, MachineChoices::fence(told)));
         self.end_ticket(id, grant.clone(), now, said);
         grant
     }
@@ -279,7 +279,7 @@ impl Zone {
         if let Some(answer) = one_of(&reasons, told) {
             return answer;
         }
-        let id = Seen::session(told);
+        let id = MachineChoices::session(told);
         let mut session = Session {
             id,
             ttl_ms: *ttl_ms,
@@ -304,7 +304,7 @@ impl Zone {
         &mut self,
         id: SessionId,
         now: Nanos,
-        seen: &Seen<'_>,
+        seen: &MachineChoices<'_>,
         said: &mut Vec<Event>,
     ) -> Answer {
         if self.session(id).is_none() {
@@ -316,7 +316,13 @@ impl Zone {
     }
 
     /// Ends a session for an operator, without regard to what the client believes.
-    fn kill(&mut self, kill: &Kill, now: Nanos, seen: &Seen<'_>, said: &mut Vec<Event>) -> Answer {
+    fn kill(
+        &mut self,
+        kill: &Kill,
+        now: Nanos,
+        seen: &MachineChoices<'_>,
+        said: &mut Vec<Event>,
+    ) -> Answer {
         let (id, cause) = (kill.session, kill.cause.clone());
         let Some(session) = self.session(id) else {
             return Answer::Refused(Refusal::NoSuchSession);
@@ -364,10 +370,10 @@ impl Zone {
 pub(super) fn is_within_bounds(command: &Command) -> bool {
     let numbered = match command.client {
         // The client has no answer to this request yet.
-        Client::Session {
+        RetryIdentity::Session {
             seq, done_through, ..
         } => done_through < seq && RequestSeq::try_from(seq.get()).is_ok(),
-        Client::None | Client::Key(_) => true,
+        RetryIdentity::None | RetryIdentity::Key(_) => true,
     };
     let operation = match &command.operation {
         Operation::Acquire(claim) => is_claim(claim, command.client),
@@ -390,7 +396,7 @@ pub(super) fn is_within_bounds(command: &Command) -> bool {
         Operation::Write(write) => is_writing(write),
         // Servers send these without a client.
         Operation::Detach { .. } | Operation::CallerLeft { .. } | Operation::Unheard { .. } => {
-            command.client == Client::None
+            command.client == RetryIdentity::None
         }
         Operation::Pass { .. }
         | Operation::SetLimit { .. }
@@ -413,15 +419,15 @@ pub(super) fn is_within_bounds(command: &Command) -> bool {
     numbered && operation && command.principal.len() <= PRINCIPAL_BYTES_MAX
 }
 
-fn is_claim(claim: &Acquire, client: Client) -> bool {
+fn is_claim(claim: &Acquire, client: RetryIdentity) -> bool {
     let by_number = |part: &Part| matches!(part.mode, Mode::Permits { .. });
     let modes = are_modes(&claim.parts) && !(claim.reentrant && claim.parts.iter().any(by_number));
     let one = claim.any.is_none() || !(claim.reentrant || claim.parts.iter().any(by_number));
     let life = match claim.life {
-        Life::Lease { ttl_ms } => is_ttl(ttl_ms) && !claim.reentrant,
-        Life::Static => !claim.reentrant,
-        Life::Fixed { ms } => (TTL_MS_MIN..=FIXED_MS_MAX).contains(&ms) && !claim.reentrant,
-        Life::Session => session_of(client).is_some(),
+        Lifetime::Lease { ttl_ms } => is_ttl(ttl_ms) && !claim.reentrant,
+        Lifetime::Static => !claim.reentrant,
+        Lifetime::Fixed { ms } => (TTL_MS_MIN..=FIXED_MS_MAX).contains(&ms) && !claim.reentrant,
+        Lifetime::Session => session_of(client).is_some(),
     };
     let times = claim.wait_ms <= WAIT_MS_MAX && claim.delay_ms <= LOCK_DELAY_MS_MAX;
     let named = claim.priority <= PRIORITY_MAX && claim.holder.len() <= HOLDER_BYTES_MAX;
@@ -432,7 +438,7 @@ fn is_change(convert: &Convert) -> bool {
     are_modes(&convert.parts) && convert.wait_ms <= WAIT_MS_MAX
 }
 
-fn are_modes(parts: &Parts) -> bool {
+fn are_modes(parts: &LockSet) -> bool {
     parts.iter().all(|part| match part.mode {
         Mode::Permits { n, capacity } => is_capacity(capacity) && (1..=capacity).contains(&n),
         _ => true,
@@ -464,8 +470,8 @@ fn is_capacity(capacity: u32) -> bool {
 pub(crate) fn make_other(operation: &mut Operation, keys: &[Key]) -> Option<()> {
     match operation {
         Operation::Acquire(claim) => {
-            claim.parts = Parts::one(keys[0].clone(), Mode::Null);
-            claim.life = Life::Static;
+            claim.parts = LockSet::one(keys[0].clone(), Mode::Null);
+            claim.life = Lifetime::Static;
             claim.reentrant = false;
             claim.any = None;
         }
@@ -478,7 +484,7 @@ pub(crate) fn make_other(operation: &mut Operation, keys: &[Key]) -> Option<()> 
         Operation::Kill(kill) => kill.cause.reason.push('!'),
         Operation::Force(force) => force.cause.reason.push('!'),
         Operation::Convert(convert) => {
-            convert.parts = Parts::one(keys[0].clone(), Mode::ConcurrentWrite);
+            convert.parts = LockSet::one(keys[0].clone(), Mode::ConcurrentWrite);
         }
         Operation::Resize { capacity, .. } => *capacity += 1,
         Operation::Write(write) => write.value = Some(Bytes::from_static(b"other")),
@@ -561,5 +567,5 @@ pub(crate) fn answer_word(answer: &Answer) -> &'static str {
 }
 
 fn expires(grant: &answer::Grant) -> bool {
-    grant.life == Life::Static && grant.remaining_ms.is_some()
+    grant.life == Lifetime::Static && grant.remaining_ms.is_some()
 }

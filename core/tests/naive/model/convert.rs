@@ -1,8 +1,8 @@
 //! Conversion of a grant.
 
 use super::claims::{Usage, one_of, permits, session_of};
-use super::machine_choices::Seen;
-use super::waiter_presence::Callers;
+use super::machine_choices::MachineChoices;
+use super::waiter_presence::ClientPresence;
 use super::{Grant, MS, Nanos, Ticket, Zone, covers, ids};
 use tenure_core::base::ids::Fence;
 use tenure_core::config::Access;
@@ -10,7 +10,7 @@ use tenure_core::machine::Limits;
 use tenure_core::protocol::answer::{self, Answer, Blocker, Event, Refusal};
 use tenure_core::protocol::command::{Command, Convert, Mode};
 use tenure_core::protocol::key::Key;
-use tenure_core::protocol::lock_set::{Part, Parts};
+use tenure_core::protocol::lock_set::{LockSet, Part};
 
 impl Zone {
     pub(super) fn convert(
@@ -53,7 +53,7 @@ impl Zone {
             return Answer::Converted { fence };
         }
         let ticket = Ticket {
-            id: Seen::ticket(told),
+            id: MachineChoices::ticket(told),
             parts: without_those_of(&grant.parts, &convert.parts),
             life: grant.life,
             session: session_of(command.client),
@@ -61,7 +61,7 @@ impl Zone {
             since: now,
             until: now + convert.wait_ms * MS,
             waits_until: now + convert.wait_ms * MS,
-            callers: Callers::of(command),
+            callers: ClientPresence::of(command),
             offered: false,
             reentrant: false,
             delay_ms: grant.delay_ms,
@@ -70,7 +70,7 @@ impl Zone {
             converts: Some(fence),
         };
         if self.can_have(&ticket, None).is_some() {
-            return Answer::Granted(self.grant(&ticket, now, Seen::fence(told)));
+            return Answer::Granted(self.grant(&ticket, now, MachineChoices::fence(told)));
         }
         if let Some(answer) = one_of(
             &self.reasons_against_wait(&ticket, convert, now, limits, told),
@@ -81,7 +81,7 @@ impl Zone {
         self.queue(ticket)
     }
 
-    fn reasons_against_change(&self, grant: &Grant, parts: &Parts) -> Vec<Answer> {
+    fn reasons_against_change(&self, grant: &Grant, parts: &LockSet) -> Vec<Answer> {
         let mut reasons: Vec<Refusal> = parts
             .iter()
             .filter_map(|part| self.other_kind(part))
@@ -171,7 +171,7 @@ impl Zone {
     pub(super) fn grant_anew(
         &mut self,
         old: Fence,
-        parts: &Parts,
+        parts: &LockSet,
         now: Nanos,
         fence: Fence,
     ) -> answer::Grant {
@@ -250,18 +250,18 @@ fn has_as_much(held: Mode, asked: Mode) -> bool {
 
 /// Removes locks that keep their mode, which are not waited for. Their capacity may have changed
 /// since the grant.
-fn without_those_of(held: &Parts, asked: &Parts) -> Parts {
+fn without_those_of(held: &LockSet, asked: &LockSet) -> LockSet {
     let same = |part: &&Part| match (held.of(&part.key).map(|held| held.mode), part.mode) {
         (Some(Mode::Permits { n: held, .. }), Mode::Permits { n, .. }) => held == n,
         (held, asked) => held == Some(asked),
     };
     let changed = asked.iter().filter(|part| !same(part)).cloned();
-    Parts::new(changed.collect()).expect("it asks for more")
+    LockSet::new(changed.collect()).expect("it asks for more")
 }
 
 /// The locks after a change. Those that the change does not name stay as they are.
-fn with(parts: &Parts, changed: &Parts) -> Parts {
+fn with(parts: &LockSet, changed: &LockSet) -> LockSet {
     let parts = parts.iter();
     let parts = parts.map(|part| changed.of(&part.key).unwrap_or(part).clone());
-    Parts::new(parts.collect()).expect("a claim stays one")
+    LockSet::new(parts.collect()).expect("a claim stays one")
 }

@@ -14,7 +14,7 @@ use tenure_core::protocol::key::Key;
 
 /// A holder that releases its lock sooner or later, unless it waits for ever.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-enum Next {
+enum WaitTarget {
     /// The session of the new claim itself.
     Own,
     /// A session that does nothing before this claim is served.
@@ -42,16 +42,16 @@ impl Zone {
                 let mut path: Vec<Blocker> = path.clone();
                 path.push(blocker);
                 match next {
-                    Next::Own => {
+                    WaitTarget::Own => {
                         let told = told.filter(|told| self.is_cycle(new_claim, told));
                         let refusal = Answer::Refused(Refusal::Deadlock { by: path });
                         return Some(told.cloned().unwrap_or(refusal));
                     }
-                    Next::Claim(id) if paths.iter().all(|(known, _)| known.id != id) => {
+                    WaitTarget::Claim(id) if paths.iter().all(|(known, _)| known.id != id) => {
                         let mut all = self.tickets.iter();
                         paths.push((all.find(|one| one.id == id).expect("it waits"), path));
                     }
-                    Next::Claim(_) => {}
+                    WaitTarget::Claim(_) => {}
                 }
             }
         }
@@ -78,19 +78,19 @@ impl Zone {
         let Answer::Refused(Refusal::Deadlock { by }) = told else {
             return false;
         };
-        let mut here = vec![Next::Claim(new_claim.id)];
+        let mut here = vec![WaitTarget::Claim(new_claim.id)];
         for blocker in by {
             let tickets = self.tickets.iter().chain([new_claim]);
-            let these = tickets.filter(|one| here.contains(&Next::Claim(one.id)));
+            let these = tickets.filter(|one| here.contains(&WaitTarget::Claim(one.id)));
             let next = these.flat_map(|one| self.waits_for(one, new_claim));
             let next = next.filter(|(one, _)| one == blocker);
             here = next.map(|(_, next)| next).collect();
         }
-        here.contains(&Next::Own)
+        here.contains(&WaitTarget::Own)
     }
 
     /// What a claim waits for after the new claim was queued.
-    fn waits_for(&self, ticket: &Ticket, new_claim: &Ticket) -> Vec<(Blocker, Next)> {
+    fn waits_for(&self, ticket: &Ticket, new_claim: &Ticket) -> Vec<(Blocker, WaitTarget)> {
         let mut all = Vec::new();
         // A claim for any lock waits for no particular holder.
         if ticket.any.is_some() {
@@ -114,9 +114,9 @@ impl Zone {
             let before = line.filter(|one| one.turn() < ticket.turn());
             for one in before.filter(|one| !one.offered) {
                 let next = if one.id == new_claim.id {
-                    Next::Own
+                    WaitTarget::Own
                 } else {
-                    Next::Claim(one.id)
+                    WaitTarget::Claim(one.id)
                 };
                 if let Some(here) = one.parts.of(&part.key) {
                     all.push((blocker(&one.holder, Fence::new(0), here.mode), next));
@@ -127,16 +127,16 @@ impl Zone {
     }
 
     /// The claim for which a session with locks waits, if it can do nothing else meanwhile.
-    fn claim_of(&self, session: SessionId, new_claim: &Ticket) -> Option<Next> {
+    fn claim_of(&self, session: SessionId, new_claim: &Ticket) -> Option<WaitTarget> {
         if !self.has_one_thread(session) {
             return None;
         }
         if new_claim.session == Some(session) {
-            return Some(Next::Own);
+            return Some(WaitTarget::Own);
         }
         let mut all = self.tickets.iter();
         let claim = all.find(|ticket| ticket.session == Some(session))?;
-        Some(Next::Claim(claim.id))
+        Some(WaitTarget::Claim(claim.id))
     }
 
     fn has_one_thread(&self, id: SessionId) -> bool {

@@ -1,21 +1,21 @@
 //! Retries: a request takes effect once.
 
 use super::claims::session_of;
-use super::machine_choices::Seen;
-use super::{Model, Name, Nanos, Remembered, What, Zone, forgotten_at};
+use super::machine_choices::MachineChoices;
+use super::{Model, Nanos, RememberedRequest, RequestOutcome, RetryName, Zone, forgotten_at};
 use bytes::Bytes;
 use std::collections::BTreeSet;
 use tenure_core::base::ids::TicketId;
 use tenure_core::machine::Limits;
 use tenure_core::protocol::answer::{Answer, Event, Refusal, Table};
-use tenure_core::protocol::command::{Acquire, Client, Command, Mode, Operation};
+use tenure_core::protocol::command::{Acquire, Command, Mode, Operation, RetryIdentity};
 
 impl Model {
     pub(super) fn answer(
         &mut self,
         command: &Command,
         now: Nanos,
-        seen: &Seen<'_>,
+        seen: &MachineChoices<'_>,
         said: &mut Vec<Event>,
     ) -> Answer {
         let told = seen.answer(command.command_id);
@@ -50,7 +50,7 @@ impl Zone {
         command: &Command,
         now: Nanos,
         limits: &Limits,
-        seen: &Seen<'_>,
+        seen: &MachineChoices<'_>,
         said: &mut Vec<Event>,
     ) -> Answer {
         // A command that is carried out each time needs no session to number it.
@@ -68,7 +68,12 @@ impl Zone {
         }
         // A late copy of a claim keeps neither its grant nor its position.
         let known = self.known(command).map(|kept| &kept.what);
-        if is_late && matches!(known, Some(What::Holds(_) | What::Waits(_))) {
+        if is_late
+            && matches!(
+                known,
+                Some(RequestOutcome::Holds(_) | RequestOutcome::Waits(_))
+            )
+        {
             self.again(command, now, limits);
             return Answer::Refused(Refusal::Outdated);
         }
@@ -99,9 +104,9 @@ impl Zone {
     /// The answer to a retry, or why this request can't be remembered.
     fn again(&mut self, command: &Command, now: Nanos, limits: &Limits) -> Option<Answer> {
         match command.client {
-            Client::None => None,
-            Client::Key(id) => {
-                let known = find(&self.keyed, Name::Key(id));
+            RetryIdentity::None => None,
+            RetryIdentity::Key(id) => {
+                let known = find(&self.keyed, RetryName::Key(id));
                 if known.is_none()
                     && self
                         .keyed
@@ -115,7 +120,7 @@ impl Zone {
                 }
                 Some(self.replay(known?, command, now))
             }
-            Client::Session {
+            RetryIdentity::Session {
                 id,
                 seq,
                 done_through,
@@ -124,7 +129,8 @@ impl Zone {
                 let session = all.find(|session| session.id == id)?;
                 session.done_through = session.done_through.max(done_through.get());
                 let done = session.done_through;
-                let confirmed = |kept: &Remembered| matches!(kept.name, Name::Seq(n) if n <= done);
+                let confirmed =
+                    |kept: &RememberedRequest| matches!(kept.name, RetryName::Seq(n) if n <= done);
                 session.answers.retain(|kept| !confirmed(kept));
                 if seq.get() <= done {
                     return Some(Answer::Refused(Refusal::Forgotten));
@@ -133,26 +139,26 @@ impl Zone {
                     return Some(Answer::Refused(Refusal::SessionBusy));
                 }
                 let session = self.session(id)?;
-                let known = find(&session.answers, Name::Seq(seq.get()))?;
+                let known = find(&session.answers, RetryName::Seq(seq.get()))?;
                 Some(self.replay(known, command, now))
             }
         }
     }
 
     /// The first answer, or the current state of a ticket or grant that still lives.
-    fn replay(&self, known: &Remembered, command: &Command, now: Nanos) -> Answer {
+    fn replay(&self, known: &RememberedRequest, command: &Command, now: Nanos) -> Answer {
         if !is_same(&known.operation, &command.operation) {
             return Answer::Refused(Refusal::RequestIdReused);
         }
         match &known.what {
-            What::Said(answer) => answer.clone(),
-            What::Holds(fence) => {
+            RequestOutcome::Said(answer) => answer.clone(),
+            RequestOutcome::Holds(fence) => {
                 let grant = self.grants.iter().find(|grant| grant.fence == *fence);
                 grant.map_or(Answer::Refused(Refusal::Over), |grant| {
                     Answer::Granted(self.tell(grant, now, true))
                 })
             }
-            What::Waits(id) => self.tell_ticket(*id),
+            RequestOutcome::Waits(id) => self.tell_ticket(*id),
         }
     }
 
@@ -172,27 +178,27 @@ impl Zone {
         let what = match answer {
             Answer::Granted(grant) => {
                 self.is_told(command, grant.fence);
-                What::Holds(grant.fence)
+                RequestOutcome::Holds(grant.fence)
             }
-            Answer::Queued { ticket, .. } => What::Waits(*ticket),
-            said => What::Said(said.clone()),
+            Answer::Queued { ticket, .. } => RequestOutcome::Waits(*ticket),
+            said => RequestOutcome::Said(said.clone()),
         };
-        let until = matches!(what, What::Said(_)).then(|| forgotten_at(now));
+        let until = matches!(what, RequestOutcome::Said(_)).then(|| forgotten_at(now));
         match command.client {
-            Client::None => {}
-            Client::Key(id) => self.keyed.push(Remembered {
-                name: Name::Key(id),
+            RetryIdentity::None => {}
+            RetryIdentity::Key(id) => self.keyed.push(RememberedRequest {
+                name: RetryName::Key(id),
                 operation: command.operation.clone(),
                 what,
                 until,
             }),
-            Client::Session { id, seq, .. } => {
+            RetryIdentity::Session { id, seq, .. } => {
                 // After a client closed its own session, there is no session left to remember the
                 // answer.
                 let mut all = self.sessions.iter_mut();
                 if let Some(session) = all.find(|session| session.id == id) {
-                    session.answers.push(Remembered {
-                        name: Name::Seq(seq.get()),
+                    session.answers.push(RememberedRequest {
+                        name: RetryName::Seq(seq.get()),
                         operation: command.operation.clone(),
                         what,
                         until: None,
@@ -203,7 +209,7 @@ impl Zone {
     }
 }
 
-fn find(kept: &[Remembered], name: Name) -> Option<&Remembered> {
+fn find(kept: &[RememberedRequest], name: RetryName) -> Option<&RememberedRequest> {
     kept.iter().find(|kept| kept.name == name)
 }
 

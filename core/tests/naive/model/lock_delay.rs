@@ -6,7 +6,7 @@ use tenure_core::protocol::answer::{Blocker, Event, Loss};
 use tenure_core::protocol::key::Key;
 
 /// A lost grant.
-pub(super) struct Lost {
+pub(super) struct DelayedGrant {
     pub(super) grant: Grant,
     pub(super) until: Nanos,
 }
@@ -24,7 +24,7 @@ impl Zone {
         };
         if grant.delay_ms > 0 {
             let until = now + grant.delay_ms * MS;
-            self.lost.push(Lost { grant, until });
+            self.lost.push(DelayedGrant { grant, until });
         }
         event
     }

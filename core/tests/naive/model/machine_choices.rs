@@ -4,9 +4,9 @@ use crate::observe::Observation;
 use tenure_core::base::ids::{Fence, SessionId, TicketId, Version};
 use tenure_core::protocol::answer::{Answer, Event};
 use tenure_core::protocol::command::CommandId;
-use tenure_core::protocol::lock_set::Parts;
+use tenure_core::protocol::lock_set::LockSet;
 
-pub(super) struct Seen<'a> {
+pub(super) struct MachineChoices<'a> {
     after: &'a Observation,
     all: &'a [Event],
     /// How many of these events came before the current command's answer.
@@ -17,7 +17,7 @@ pub(super) struct Seen<'a> {
 /// fails.
 const NEVER: u64 = u64::MAX;
 
-impl<'a> Seen<'a> {
+impl<'a> MachineChoices<'a> {
     pub(super) const fn new(all: &'a [Event], after: &'a Observation) -> Self {
         let by_now = all.len();
         Self { after, all, by_now }
@@ -49,7 +49,7 @@ impl<'a> Seen<'a> {
     }
 
     pub(super) fn ended_by_now(&self, of: TicketId) -> Option<&Answer> {
-        Seen::new(&self.all[..self.by_now], self.after).ended(of)
+        MachineChoices::new(&self.all[..self.by_now], self.after).ended(of)
     }
 
     /// Whether a waiting claim got an offer before it was passed over, if it was.
@@ -63,7 +63,7 @@ impl<'a> Seen<'a> {
     }
 
     /// The locks that a waiting claim was granted, or is offered.
-    pub(super) fn had(&self, of: TicketId) -> Option<&'a Parts> {
+    pub(super) fn had(&self, of: TicketId) -> Option<&'a LockSet> {
         if let Some(Answer::Granted(grant)) = self.ended(of) {
             return Some(&grant.parts);
         }

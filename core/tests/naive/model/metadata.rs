@@ -2,7 +2,7 @@
 
 use super::Zone;
 use super::claims::one_of;
-use super::machine_choices::Seen;
+use super::machine_choices::MachineChoices;
 use bytes::Bytes;
 use tenure_core::base::ids::{Fence, Version};
 use tenure_core::machine::Limits;
@@ -11,13 +11,13 @@ use tenure_core::protocol::command::{Acquire, Write};
 use tenure_core::protocol::key::Key;
 use tenure_core::protocol::lock_set::Part;
 use tenure_core::protocol::tags::Tags;
-use tenure_core::query::CardView;
+use tenure_core::query::MetadataView;
 
 /// The space that each lock with a value takes in the zone's quota, besides the content.
 const CARD_BYTES: usize = 128;
 
 /// The state of a lock on which nothing was ever written.
-pub(super) const BLANK: CardView = CardView {
+pub(super) const BLANK: MetadataView = MetadataView {
     version: Version::new(0),
     value: Bytes::new(),
     fence: Fence::new(0),
@@ -52,29 +52,29 @@ impl Zone {
             return answer;
         }
         let version = if is_written(&after) {
-            Seen::version(told)
+            MachineChoices::version(told)
         } else {
             BLANK.version
         };
-        self.put(key, CardView { version, ..after });
+        self.put(key, MetadataView { version, ..after });
         Answer::Written { version }
     }
 
-    pub(super) fn has_room_for(&self, key: &Key, card: &CardView, limits: &Limits) -> bool {
+    pub(super) fn has_room_for(&self, key: &Key, card: &MetadataView, limits: &Limits) -> bool {
         let others = self.cards.iter().filter(|(of, _)| of != key);
         let others: usize = others.map(|(of, card)| room_of(of, card)).sum();
         others + room_of(key, card) <= limits.cards
     }
 
     /// Replaces what is written on a lock.
-    pub(super) fn put(&mut self, key: &Key, card: CardView) {
+    pub(super) fn put(&mut self, key: &Key, card: MetadataView) {
         self.cards.retain(|(of, _)| of != key);
         if card != BLANK {
             self.cards.push((key.clone(), card));
         }
     }
 
-    pub(super) fn card(&self, key: &Key) -> Option<CardView> {
+    pub(super) fn card(&self, key: &Key) -> Option<MetadataView> {
         let mut all = self.cards.iter();
         let found = all.find(|(of, _)| of == key);
         found.map(|(_, card)| card.clone())
@@ -97,13 +97,13 @@ impl Zone {
 
 /// The state after a write. Fields that the write leaves out stay as they are, with the fence of
 /// their writer.
-fn written_over(before: CardView, write: &Write) -> CardView {
+fn written_over(before: MetadataView, write: &Write) -> MetadataView {
     let (value, fence) = match &write.value {
         None => (before.value, before.fence),
         Some(value) if value.is_empty() => (BLANK.value, BLANK.fence),
         Some(value) => (value.clone(), write.fence.unwrap_or(BLANK.fence)),
     };
-    CardView {
+    MetadataView {
         version: before.version,
         value,
         fence,
@@ -114,11 +114,11 @@ fn written_over(before: CardView, write: &Write) -> CardView {
 }
 
 /// Whether anything is written. A gate alone does not count.
-fn is_written(card: &CardView) -> bool {
+fn is_written(card: &MetadataView) -> bool {
     !(card.value.is_empty() && card.labels.is_empty() && card.taints.is_empty())
 }
 
-fn room_of(key: &Key, card: &CardView) -> usize {
+fn room_of(key: &Key, card: &MetadataView) -> usize {
     if !is_written(card) && card.gate == BLANK.gate {
         return 0;
     }

@@ -7,7 +7,7 @@ use tenure_core::base::ids::Fence;
 use tenure_core::machine::Limits;
 use tenure_core::protocol::answer::{Answer, Refusal, Table};
 use tenure_core::protocol::key::Key;
-use tenure_core::query::CardView;
+use tenure_core::query::MetadataView;
 
 impl Zone {
     /// Raises the gate to this fence, and refuses lower ones. `None` removes the gate.
@@ -28,7 +28,7 @@ impl Zone {
             reasons.push(Answer::Refused(Refusal::FenceBehind { gate }));
         }
         let gate = fence.unwrap_or(BLANK.gate);
-        let after = CardView { gate, ..before };
+        let after = MetadataView { gate, ..before };
         if !self.has_room_for(key, &after, limits) {
             let what = Table::Cards;
             reasons.push(Answer::Refused(Refusal::Quota { what }));

@@ -4,8 +4,8 @@ use super::{Grant, MS, Nanos, Zone, ids};
 use tenure_core::base::ids::Fence;
 use tenure_core::base::time::ClusterTime;
 use tenure_core::machine::Limits;
-use tenure_core::protocol::answer::{Answer, Event, Refusal, Table, Taken};
-use tenure_core::protocol::command::{Force, Life};
+use tenure_core::protocol::answer::{Answer, Event, Refusal, Table, TakenGrant};
+use tenure_core::protocol::command::{Force, Lifetime};
 
 impl Zone {
     /// Revokes a grant. The holder keeps it for the time that the operator gives, or longer if it
@@ -22,7 +22,9 @@ impl Zone {
         let fence = grant.fence;
         // The holder of a static lock sends no renewals, so it would not learn of the revocation,
         // even if the lock has an end.
-        let believed = self.end_of(grant).filter(|_| grant.life != Life::Static);
+        let believed = self
+            .end_of(grant)
+            .filter(|_| grant.life != Lifetime::Static);
         let Some(believed) = believed else {
             return Answer::Refused(Refusal::NotLeased);
         };
@@ -87,12 +89,12 @@ impl Zone {
     }
 
     /// The taken grants, as reported to their session. Those that have ended have no time left.
-    pub(super) fn tell_taken(&self, fences: &[Fence], now: Nanos) -> Vec<Taken> {
+    pub(super) fn tell_taken(&self, fences: &[Fence], now: Nanos) -> Vec<TakenGrant> {
         let left = |fence: Fence| {
             let mut all = self.grants.iter();
             all.find(|grant| grant.fence == fence)?.left_ms(now)
         };
-        let all = fences.iter().map(|fence| Taken {
+        let all = fences.iter().map(|fence| TakenGrant {
             fence: *fence,
             remaining_ms: left(*fence).unwrap_or(0),
         });

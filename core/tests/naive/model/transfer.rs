@@ -1,12 +1,12 @@
 //! Transfer of a lock to a waiting client that the holder chose.
 
 use super::claims::{one_of, permits};
-use super::machine_choices::Seen;
+use super::machine_choices::MachineChoices;
 use super::{Grant, Nanos, Ticket, Zone};
 use tenure_core::base::ids::TicketId;
 use tenure_core::config::Access;
 use tenure_core::protocol::answer::{Answer, Event, Refusal};
-use tenure_core::protocol::lock_set::{Part, Parts};
+use tenure_core::protocol::lock_set::{LockSet, Part};
 
 impl Zone {
     /// Either the chosen client gets everything that it waits for in this step, or nothing changes.
@@ -15,7 +15,7 @@ impl Zone {
         grant: Option<Grant>,
         to: TicketId,
         now: Nanos,
-        seen: &Seen<'_>,
+        seen: &MachineChoices<'_>,
         told: Option<&Answer>,
         said: &mut Vec<Event>,
     ) -> Answer {
@@ -53,7 +53,7 @@ impl Zone {
             said.push(Event::Offered { ticket: to });
         } else {
             let heir = self.as_served(heir, parts);
-            let next = self.grant(&heir, now, Seen::fence(seen.ended(to)));
+            let next = self.grant(&heir, now, MachineChoices::fence(seen.ended(to)));
             self.end_ticket(to, Answer::Granted(next), now, said);
         }
         Answer::Transferred { fence, to }
@@ -75,9 +75,9 @@ impl Zone {
         heir: &Ticket,
         grant: &Grant,
         now: Nanos,
-        seen: &Seen<'_>,
+        seen: &MachineChoices<'_>,
         told: Option<&Answer>,
-    ) -> Result<Parts, Vec<Answer>> {
+    ) -> Result<LockSet, Vec<Answer>> {
         let ends = Some(grant.fence);
         // If a lock has fewer permits than are held, the chosen claim may get as many as the holder
         // had.

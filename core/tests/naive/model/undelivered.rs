@@ -1,19 +1,21 @@
 //! Static grants of which the client does not know. They end after a while, or with their session,
 //! unless the client retries its request.
 
-use super::{Name, Nanos, Remembered, Ticket, What, Zone, dedup, nanos};
+use super::{Nanos, RememberedRequest, RequestOutcome, RetryName, Ticket, Zone, dedup, nanos};
 use tenure_core::base::ids::{Fence, SessionId, TicketId};
 use tenure_core::base::level::Level;
 use tenure_core::base::limits::{ANSWERED_MAX, POSITION_KEPT};
 use tenure_core::protocol::answer::{Answer, Refusal};
-use tenure_core::protocol::command::{Acquire, Client, Command, CommandId, Life, Operation};
-use tenure_core::protocol::lock_set::Parts;
+use tenure_core::protocol::command::{
+    Acquire, Command, CommandId, Lifetime, Operation, RetryIdentity,
+};
+use tenure_core::protocol::lock_set::LockSet;
 
 impl Ticket {
     /// Whether it matters which servers have the client. A session needs a connection only to learn
     /// of a static lock.
     pub(super) fn has_callers(&self) -> bool {
-        let is_static = self.life == Life::Static && self.converts.is_none();
+        let is_static = self.life == Lifetime::Static && self.converts.is_none();
         self.session.is_none() || is_static
     }
 }
@@ -22,7 +24,7 @@ impl Zone {
     /// Records the request that was granted at once, if its client can ask again.
     pub(super) fn is_told(&mut self, command: &Command, fence: Fence) {
         if let Operation::Acquire(claim) = &command.operation
-            && command.client != Client::None
+            && command.client != RetryIdentity::None
         {
             self.note_told(claim.life, fence, vec![command.command_id]);
         }
@@ -38,8 +40,8 @@ impl Zone {
         }
     }
 
-    fn note_told(&mut self, life: Life, fence: Fence, requests: Vec<CommandId>) {
-        if life == Life::Static && self.level >= Level::IN_TIME && !requests.is_empty() {
+    fn note_told(&mut self, life: Lifetime, fence: Fence, requests: Vec<CommandId>) {
+        if life == Lifetime::Static && self.level >= Level::IN_TIME && !requests.is_empty() {
             self.told.push((fence, requests));
         }
     }
@@ -53,9 +55,9 @@ impl Zone {
 
     /// The claim as it is granted to a session that was not asked. Without a client, a static lock
     /// lives with the session.
-    pub(super) fn as_served(&self, ticket: Ticket, parts: Parts) -> Ticket {
+    pub(super) fn as_served(&self, ticket: Ticket, parts: LockSet) -> Ticket {
         let life = match self.level >= Level::IN_TIME && ticket.has_callers() {
-            true => Life::Session,
+            true => Lifetime::Session,
             false => ticket.life,
         };
         Ticket {
@@ -90,7 +92,7 @@ impl Zone {
         };
         if session.is_some() {
             self.told.retain(|(of, _)| *of != fence);
-            (grant.life, grant.session) = (Life::Session, session);
+            (grant.life, grant.session) = (Lifetime::Session, session);
         } else {
             grant.until = Some(now + nanos(POSITION_KEPT));
         }
@@ -105,11 +107,13 @@ impl Zone {
     }
 
     /// The remembered result of this request.
-    pub(super) fn known(&self, command: &Command) -> Option<&Remembered> {
+    pub(super) fn known(&self, command: &Command) -> Option<&RememberedRequest> {
         let (kept, name) = match command.client {
-            Client::None => return None,
-            Client::Key(id) => (&self.keyed, Name::Key(id)),
-            Client::Session { id, seq, .. } => (&self.session(id)?.answers, Name::Seq(seq.get())),
+            RetryIdentity::None => return None,
+            RetryIdentity::Key(id) => (&self.keyed, RetryName::Key(id)),
+            RetryIdentity::Session { id, seq, .. } => {
+                (&self.session(id)?.answers, RetryName::Seq(seq.get()))
+            }
         };
         let known = kept.iter().find(|kept| kept.name == name);
         known.filter(|kept| dedup::is_same(&kept.operation, &command.operation))
@@ -118,22 +122,22 @@ impl Zone {
     /// The waiting claim that this request retries.
     pub(super) fn waits_as(&self, command: &Command) -> Option<TicketId> {
         match self.known(command)?.what {
-            What::Waits(ticket) => Some(ticket),
-            What::Said(_) | What::Holds(_) => None,
+            RequestOutcome::Waits(ticket) => Some(ticket),
+            RequestOutcome::Said(_) | RequestOutcome::Holds(_) => None,
         }
     }
 
     /// Records that a request which asks again is answered with a static grant. The grant then lasts
     /// as long as requested.
     pub(super) fn hear_of_grant(&mut self, command: &Command) {
-        let Some(What::Holds(fence)) = self.known(command).map(|kept| &kept.what) else {
+        let Some(RequestOutcome::Holds(fence)) = self.known(command).map(|kept| &kept.what) else {
             return;
         };
         let fence = *fence;
         let is_static = matches!(
             command.operation,
             Operation::Acquire(Acquire {
-                life: Life::Static,
+                life: Lifetime::Static,
                 ..
             })
         );
@@ -142,11 +146,11 @@ impl Zone {
             return;
         };
         let known = self.told.iter().position(|(of, _)| *of == fence);
-        let is_of_session = grant.life == Life::Session;
+        let is_of_session = grant.life == Lifetime::Session;
         if grant.revoked.is_some() || known.is_none() && !is_of_session {
             return;
         }
-        (grant.life, grant.session, grant.until) = (Life::Static, None, None);
+        (grant.life, grant.session, grant.until) = (Lifetime::Static, None, None);
         let mut requests = known.map_or_else(Vec::new, |at| self.told.remove(at).1);
         requests.push(command.command_id);
         if requests.len() <= ANSWERED_MAX {

@@ -1,15 +1,15 @@
 //! The visible state of the model: the same reads that the machine answers.
 
 use super::{Grant, MS, Model, Nanos, Ticket, Zone};
-use crate::observe::{Known, Observation};
+use crate::observe::{Observation, ReadTargets};
 use tenure_core::base::ids::TicketId;
 use tenure_core::machine::{HolderView, LockView, TicketView, WaiterView};
 use tenure_core::protocol::key::Key;
-use tenure_core::protocol::lock_set::Parts;
+use tenure_core::protocol::lock_set::LockSet;
 
 impl Model {
     /// The state that clients may see after this entry.
-    pub(crate) fn observe(&self, known: &Known) -> Observation {
+    pub(crate) fn observe(&self, known: &ReadTargets) -> Observation {
         let mut seen = Observation {
             now: self.now,
             ..Observation::default()
@@ -122,7 +122,7 @@ impl Zone {
 }
 
 /// The other keys of a claim.
-fn others(parts: &Parts, key: &Key) -> Vec<Key> {
+fn others(parts: &LockSet, key: &Key) -> Vec<Key> {
     let keys = parts.iter().map(|part| part.key.clone());
     keys.filter(|other| other != key).collect()
 }

@@ -1,7 +1,7 @@
 //! The wait queues: their order, and which claim is next.
 
 use super::claims::{Usage, one_of};
-use super::machine_choices::Seen;
+use super::machine_choices::MachineChoices;
 use super::{Nanos, Ticket, Zone, nanos};
 use tenure_core::base::ids::TicketId;
 use tenure_core::base::limits::PRIORITY_STEP;
@@ -10,7 +10,7 @@ use tenure_core::machine::Limits;
 use tenure_core::protocol::answer::{Answer, Event, Refusal};
 use tenure_core::protocol::command::Mode;
 use tenure_core::protocol::key::Key;
-use tenure_core::protocol::lock_set::Parts;
+use tenure_core::protocol::lock_set::LockSet;
 
 impl Zone {
     /// Serves the first claims of the queues until none can be served.
@@ -18,7 +18,7 @@ impl Zone {
         &mut self,
         now: Nanos,
         limits: &Limits,
-        seen: &Seen<'_>,
+        seen: &MachineChoices<'_>,
         said: &mut Vec<Event>,
     ) {
         self.late = false;
@@ -36,7 +36,7 @@ impl Zone {
         follows: bool,
         now: Nanos,
         limits: &Limits,
-        seen: &Seen<'_>,
+        seen: &MachineChoices<'_>,
         said: &mut Vec<Event>,
     ) -> bool {
         let waiting = self.tickets.iter();
@@ -79,7 +79,7 @@ impl Zone {
                     return true;
                 }
                 let served = self.as_served(ticket, parts);
-                Answer::Granted(self.grant(&served, now, Seen::fence(told)))
+                Answer::Granted(self.grant(&served, now, MachineChoices::fence(told)))
             } else {
                 continue;
             };
@@ -120,7 +120,7 @@ impl Zone {
     }
 
     /// Offers locks to a claim. Its client is first asked whether it is still there.
-    pub(super) fn offer(&mut self, id: TicketId, parts: Parts, now: Nanos) {
+    pub(super) fn offer(&mut self, id: TicketId, parts: LockSet, now: Nanos) {
         let waits = self.tickets.iter().find(|ticket| ticket.id == id);
         let ends = self.offer_ends(waits.expect("it waits"), now);
         let mut all = self.tickets.iter_mut();

@@ -2,7 +2,7 @@
 //! as far as the log tells. If its client is gone, others go ahead of the claim at its turn. In the
 //! first level of the rules every claim has its client.
 
-use super::machine_choices::Seen;
+use super::machine_choices::MachineChoices;
 use super::{MS, Model, Nanos, Ticket, Zone, nanos};
 use core::mem::take;
 use tenure_core::base::ids::{Boot, NodeId, TicketId};
@@ -10,11 +10,11 @@ use tenure_core::base::level::Level;
 use tenure_core::base::limits::{ANSWER_MS, OFFER_MS, POSITION_KEPT};
 use tenure_core::machine::Limits;
 use tenure_core::protocol::answer::{Answer, Event, Refusal};
-use tenure_core::protocol::command::{Client, Command, CommandId};
-use tenure_core::protocol::lock_set::{Part, Parts};
+use tenure_core::protocol::command::{Command, CommandId, RetryIdentity};
+use tenure_core::protocol::lock_set::{LockSet, Part};
 
 #[derive(Clone)]
-pub(super) struct Callers {
+pub(super) struct ClientPresence {
     /// The last request for the claim that each server took, except servers that lost the client.
     servers: Vec<CommandId>,
     /// Whether the client can retry the claim.
@@ -38,11 +38,11 @@ pub(super) struct Server {
     silent: Option<Nanos>,
 }
 
-impl Callers {
+impl ClientPresence {
     pub(super) fn of(command: &Command) -> Self {
         Self {
             servers: vec![command.command_id],
-            keyed: command.client != Client::None,
+            keyed: command.client != RetryIdentity::None,
             returns: false,
             are_away: false,
             others: Vec::new(),
@@ -186,7 +186,7 @@ impl Zone {
     }
 
     /// The last requests of the servers that may still have the client.
-    pub(super) fn servers_with(&self, callers: &Callers) -> Vec<CommandId> {
+    pub(super) fn servers_with(&self, callers: &ClientPresence) -> Vec<CommandId> {
         let restarted = |command_id: &CommandId| {
             let mut all = self.servers.iter();
             all.any(|one| one.node == command_id.node && one.boot > command_id.boot)
@@ -200,7 +200,7 @@ impl Zone {
         &mut self,
         ticket: &Ticket,
         (now, limits): (Nanos, &Limits),
-        seen: &Seen<'_>,
+        seen: &MachineChoices<'_>,
         said: &mut Vec<Event>,
     ) -> bool {
         if self.level < Level::IN_TIME {
@@ -298,7 +298,7 @@ impl Zone {
     pub(super) fn end_cycles(
         &mut self,
         (now, limits): (Nanos, &Limits),
-        seen: &Seen<'_>,
+        seen: &MachineChoices<'_>,
         said: &mut Vec<Event>,
     ) {
         while let Some(at) = self.tickets.iter().position(|one| one.callers.closes_cycle) {
@@ -318,13 +318,13 @@ impl Zone {
         let at = self.tickets.iter().position(|one| one.id == id);
         let at = at.expect("it waits");
         for part in take(&mut self.tickets[at].callers.others) {
-            let one = Parts::one(part.key.clone(), part.mode);
+            let one = LockSet::one(part.key.clone(), part.mode);
             if self.other_kind(&part).is_some() || !self.no_room(&one, true, limits).is_empty() {
                 continue;
             }
             let ticket = &mut self.tickets[at];
             let parts = ticket.parts.iter().cloned().chain([part]).collect();
-            ticket.parts = Parts::new(parts).expect("each of them once");
+            ticket.parts = LockSet::new(parts).expect("each of them once");
             ticket.any = ticket.parts.iter().next().map(|first| first.key.clone());
         }
     }
@@ -336,7 +336,7 @@ impl Zone {
         last: CommandId,
         returns: bool,
         (now, limits): (Nanos, &Limits),
-        seen: &Seen<'_>,
+        seen: &MachineChoices<'_>,
         said: &mut Vec<Event>,
     ) {
         let mut all = self.tickets.iter_mut();

@@ -1,6 +1,8 @@
 //! The beginning of a history: clients with one thread come, and soon wait for each other.
 
-use super::{Ask, Asked, Claim, Gap, Mood, Number, Sender, Step, step};
+use super::{
+    Claim, Contention, RequestNumber, RequestSpec, Sender, Step, TimeGap, TimedRequest, step,
+};
 use proptest::collection::vec;
 use proptest::option;
 use proptest::prelude::*;
@@ -11,7 +13,7 @@ const CROWD: usize = 30;
 /// Mostly nothing ends and no time passes.
 pub(super) fn crowd() -> impl Strategy<Value = Vec<Step>> {
     let knot = prop_oneof![8 => knot(), 1 => enters_from_queue(), 1 => loses_permits()];
-    let crowd = (option::of(knot), vec(step(Mood::Crowd), 0..CROWD));
+    let crowd = (option::of(knot), vec(step(Contention::Crowd), 0..CROWD));
     let some = crowd.prop_map(|(knot, rest)| {
         let come = batch((1..4).map(|name| open(name, false)).collect());
         let knot = knot.into_iter().flatten();
@@ -31,7 +33,7 @@ fn knot() -> impl Strategy<Value = Vec<Step>> {
             let one = || session(0);
             let both = |(a, b)| vec![(first, a), (second, b)];
             let last = if converts {
-                Ask::Convert {
+                RequestSpec::Convert {
                     sender: sender.clone(),
                     grant: 0,
                     parts: vec![(0, shares.0), (1, shares.1)],
@@ -57,7 +59,7 @@ fn enters_from_queue() -> impl Strategy<Value = Vec<Step>> {
     let share = || prop_oneof![Just(EXCLUSIVE), Just(SHARED)];
     (share(), share()).prop_map(|(first, second)| {
         let mine = |share| match claim(session(0), vec![(0, share)], NONE) {
-            Ask::Acquire(claim) => Ask::Acquire(Claim {
+            RequestSpec::Acquire(claim) => RequestSpec::Acquire(Claim {
                 reentrant: true,
                 ..claim
             }),
@@ -68,7 +70,7 @@ fn enters_from_queue() -> impl Strategy<Value = Vec<Step>> {
             claim(session(1), vec![(0, EXCLUSIVE)], NONE),
             mine(first),
             mine(second),
-            Ask::Release {
+            RequestSpec::Release {
                 sender: session(1),
                 grant: 0,
                 key: 0,
@@ -82,14 +84,14 @@ fn enters_from_queue() -> impl Strategy<Value = Vec<Step>> {
 /// Two holders of one permit wait for a second one. Then there are fewer permits, and each waits
 /// for the other.
 fn loses_permits() -> impl Strategy<Value = Vec<Step>> {
-    let more = |grant| Ask::Convert {
+    let more = |grant| RequestSpec::Convert {
         sender: Sender::Anonymous,
         grant,
         parts: vec![(0, 1)],
         wait: LONG,
     };
     let one = || claim(Sender::Anonymous, vec![(2, 0)], NONE);
-    let fewer = Ask::Resize {
+    let fewer = RequestSpec::Resize {
         sender: Sender::Anonymous,
         zone: 0,
         key: 0,
@@ -107,15 +109,17 @@ const LONG: u8 = 7;
 /// No priority, no lock delay, and all of the locks.
 const NONE: u8 = 11;
 
-fn batch(asks: Vec<Ask>) -> Step {
-    let gap = Gap::Millis(0);
-    let asks = asks.into_iter().map(|ask| Asked { ask, until: None });
+fn batch(asks: Vec<RequestSpec>) -> Step {
+    let gap = TimeGap::Millis(0);
+    let asks = asks
+        .into_iter()
+        .map(|ask| TimedRequest { ask, until: None });
     let asks = asks.collect();
     Step::Batch { gap, asks }
 }
 
-const fn open(name: u8, threads: bool) -> Ask {
-    Ask::Open {
+const fn open(name: u8, threads: bool) -> RequestSpec {
+    RequestSpec::Open {
         sender: Sender::Anonymous,
         zone: 0,
         ttl: 4,
@@ -127,12 +131,12 @@ const fn open(name: u8, threads: bool) -> Ask {
 
 /// The latest session is the first.
 const fn session(nth: u8) -> Sender {
-    let number = Number::Next { unconfirmed: 0 };
+    let number = RequestNumber::Next { unconfirmed: 0 };
     Sender::Session { nth, number }
 }
 
-const fn claim(sender: Sender, parts: Vec<(u8, u8)>, priority: u8) -> Ask {
-    Ask::Acquire(Claim {
+const fn claim(sender: Sender, parts: Vec<(u8, u8)>, priority: u8) -> RequestSpec {
+    RequestSpec::Acquire(Claim {
         sender,
         zone: 0,
         parts,

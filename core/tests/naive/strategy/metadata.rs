@@ -1,11 +1,11 @@
 //! Writing on locks.
 
-use super::{Mood, Sender, ZONES, sender};
+use super::{Contention, Sender, ZONES, sender};
 use proptest::option;
 use proptest::prelude::*;
 
 #[derive(Clone, Debug)]
-pub(crate) struct Writing {
+pub(crate) struct WriteSpec {
     pub(crate) sender: Sender,
     pub(crate) zone: u8,
     pub(crate) key: u8,
@@ -19,13 +19,13 @@ pub(crate) struct Writing {
     pub(crate) taints: Option<u8>,
 }
 
-pub(super) fn writing(mood: Mood) -> impl Strategy<Value = Writing> {
+pub(super) fn writing(mood: Contention) -> impl Strategy<Value = WriteSpec> {
     // Taints are often removed again, since little else happens while they keep claims out.
     let taints = prop_oneof![8 => Just(None), 4 => Just(Some(0)), 1 => (1u8..5).prop_map(Some)];
     let what = (option::of(0u8..5), option::of(0u8..4), taints);
     let on = (0u8..ZONES, 0u8..8, option::of(0u8..8), 0u8..12);
     (sender(mood), on, what).prop_map(
-        |(sender, (zone, key, grant, seen), (value, labels, taints))| Writing {
+        |(sender, (zone, key, grant, seen), (value, labels, taints))| WriteSpec {
             sender,
             zone,
             key,

@@ -1,6 +1,6 @@
 //! What the clients know, and the commands that drawn steps mean for them.
 
-use super::strategy::{Ask, Dice, Verb};
+use super::strategy::{Dice, RequestSpec, Verb};
 use super::{Pace, QUEUES, ZONE};
 use crate::clients::{cause, command};
 use crate::input::Input;
@@ -10,10 +10,11 @@ use tenure_core::config::{Access, Change};
 use tenure_core::machine::Machine;
 use tenure_core::protocol::answer::{Answer, Event, Grant};
 use tenure_core::protocol::command::{
-    Acquire, Client, Command, Configure, Convert, Force, Kill, Life, Mode, Operation, Write,
+    Acquire, Command, Configure, Convert, Force, Kill, Lifetime, Mode, Operation, RetryIdentity,
+    Write,
 };
 use tenure_core::protocol::key::Key;
-use tenure_core::protocol::lock_set::{Part, Parts};
+use tenure_core::protocol::lock_set::{LockSet, Part};
 use tenure_core::protocol::tags::Tags;
 use tenure_core::query::{self, ChannelOrder, Group, ItemView, Selector};
 
@@ -44,7 +45,7 @@ const LIMITS: [(&str, &str); 11] = [
     ("web/api", r#"repo="api""#),
 ];
 
-pub(super) struct Book {
+pub(super) struct Clients {
     pace: Pace,
     /// The number of the last command.
     sent: u64,
@@ -57,7 +58,7 @@ pub(super) struct Book {
     items: Vec<(ItemId, Key)>,
 }
 
-impl Book {
+impl Clients {
     pub(super) const fn new(pace: Pace) -> Self {
         Self {
             pace,
@@ -106,9 +107,9 @@ impl Book {
 
     /// The commands of an entry. The first one changes nothing: its answer separates the events that time
     /// causes from those of the commands.
-    pub(super) fn commands(&mut self, asks: &[Ask], machine: &Machine) -> Vec<Command> {
+    pub(super) fn commands(&mut self, asks: &[RequestSpec], machine: &Machine) -> Vec<Command> {
         let ticket = TicketId::new(1);
-        let mark = command(ZONE, Client::None, Operation::Cancel { ticket });
+        let mark = command(ZONE, RetryIdentity::None, Operation::Cancel { ticket });
         let mut all = Vec::from_iter((!asks.is_empty()).then_some(mark));
         for ask in asks {
             all.extend(self.command(ask.verb, &mut Dice::of(ask), machine));
@@ -116,8 +117,8 @@ impl Book {
         for command in &mut all {
             self.sent += 1;
             command.command_id.seq = self.sent;
-            if command.client == Client::Key(RequestId::new(0)) {
-                command.client = Client::Key(RequestId::new(self.sent.into()));
+            if command.client == RetryIdentity::Key(RequestId::new(0)) {
+                command.client = RetryIdentity::Key(RequestId::new(self.sent.into()));
             }
         }
         all
@@ -151,18 +152,22 @@ impl Book {
             }
         };
         let is_keyed = !matches!(verb, Verb::Access | Verb::Renew) && dice.one_in(4);
-        let client = if is_keyed { NEW_KEY } else { Client::None };
+        let client = if is_keyed {
+            NEW_KEY
+        } else {
+            RetryIdentity::None
+        };
         Some(command(ZONE, client, operation))
     }
 
-    fn client(&mut self, dice: &mut Dice) -> Client {
+    fn client(&mut self, dice: &mut Dice) -> RetryIdentity {
         let nth = dice.among(&Vec::from_iter(0..self.sessions.len()));
         let Some(nth) = nth.filter(|_| dice.one_in(2)) else {
-            return dice.one_of([Client::None, NEW_KEY]);
+            return dice.one_of([RetryIdentity::None, NEW_KEY]);
         };
         let (id, last) = &mut self.sessions[nth];
         *last += 1;
-        Client::Session {
+        RetryIdentity::Session {
             id: *id,
             seq: RequestSeq::new(*last),
             done_through: RequestSeq::new(last.saturating_sub(8)),
@@ -171,13 +176,15 @@ impl Book {
 
     fn claim(&mut self, verb: Verb, dice: &mut Dice) -> Command {
         let (client, is_wild) = (self.client(dice), self.pace == Pace::Wild);
-        let lease = Life::Lease {
+        let lease = Lifetime::Lease {
             ttl_ms: dice.one_of([500, 1200, 3000, 10_000]),
         };
         let life = match client {
-            Client::Session { .. } if is_wild => dice.one_of([Life::Session, Life::Static, lease]),
-            Client::Session { .. } => dice.one_of([Life::Session, lease]),
-            _ if dice.one_in(16) => Life::Static,
+            RetryIdentity::Session { .. } if is_wild => {
+                dice.one_of([Lifetime::Session, Lifetime::Static, lease])
+            }
+            RetryIdentity::Session { .. } => dice.one_of([Lifetime::Session, lease]),
+            _ if dice.one_in(16) => Lifetime::Static,
             _ => lease,
         };
         let parts = match verb {
@@ -196,7 +203,7 @@ impl Book {
         claim
     }
 
-    fn locks(&self, verb: Verb, dice: &mut Dice) -> Parts {
+    fn locks(&self, verb: Verb, dice: &mut Dice) -> LockSet {
         let (mut parts, is_wild) = (Vec::new(), self.pace == Pace::Wild);
         if matches!(verb, Verb::Limited) {
             let key = pairs(dice).limited(dice.one_of([1, 1, 1, 2]));
@@ -211,7 +218,7 @@ impl Book {
             let (key, mode) = (path("pool"), Mode::Permits { n: 1, capacity: 2 });
             parts.push(Part { key, mode });
         }
-        Parts::new(parts).expect("a claim")
+        LockSet::new(parts).expect("a claim")
     }
 
     /// Some pushes replace the item that a worker has.
@@ -233,7 +240,7 @@ impl Book {
     /// A command of the client that waits, or of its server.
     fn about_ticket(&self, verb: Verb, dice: &mut Dice, machine: &Machine) -> Option<Command> {
         let fits = |(ticket, first): &&(TicketId, Command)| match verb {
-            Verb::Again => first.client != Client::None,
+            Verb::Again => first.client != RetryIdentity::None,
             Verb::Confirm => {
                 let view = machine.ticket(ZONE, *ticket);
                 view.is_some_and(|view| view.offered || view.passed_over)
@@ -252,7 +259,7 @@ impl Book {
             _ => Operation::Cancel { ticket: *ticket },
         };
         Some(Command {
-            client: Client::None,
+            client: RetryIdentity::None,
             operation,
             ..first.clone()
         })
@@ -275,7 +282,7 @@ impl Book {
             }
             Verb::Convert => Operation::Convert(Convert {
                 fence,
-                parts: Parts::one(key, mode(dice)),
+                parts: LockSet::one(key, mode(dice)),
                 wait_ms: 3000,
             }),
             _ => Operation::Force(Force {
@@ -305,7 +312,7 @@ impl Book {
 }
 
 /// A client with a key, which becomes the number of its command.
-const NEW_KEY: Client = Client::Key(RequestId::new(0));
+const NEW_KEY: RetryIdentity = RetryIdentity::Key(RequestId::new(0));
 
 fn of_operator(verb: Verb, dice: &mut Dice, machine: &Machine) -> Operation {
     let (name, group) = dice.one_of(LIMITS);
@@ -342,11 +349,11 @@ fn of_operator(verb: Verb, dice: &mut Dice, machine: &Machine) -> Operation {
     }
 }
 
-fn next_item(dice: &mut Dice) -> Parts {
+fn next_item(dice: &mut Dice) -> LockSet {
     let selected = Some(dice.one_of(SELECTED)).filter(|_| dice.one_in(4));
     let selector = selected.map(|text| Selector::parse(text).expect("a selector"));
     let order = dice.one_of(ChannelOrder::ALL);
-    Parts::next_item(queue(dice), selector.as_ref(), order).expect("a name")
+    LockSet::next_item(queue(dice), selector.as_ref(), order).expect("a name")
 }
 
 /// Mostly the first queue.

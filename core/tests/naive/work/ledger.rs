@@ -11,7 +11,7 @@ use super::limits::{Need, Rules};
 use super::{MS, Pace, ZONE};
 use crate::input::Input;
 use crate::invariants::{Checked, hold};
-use crate::run::{Met, same};
+use crate::run::{Coverage, same};
 use claims::{Claim, Worker};
 use item_accounting::Accounts;
 use tenure_core::base::ids::{Fence, ItemId, SessionId};
@@ -23,15 +23,15 @@ use tenure_core::query::ItemView;
 
 /// What a claim is offered or granted.
 #[derive(Clone, Debug, Default)]
-struct Share {
+struct Allocation {
     needs: Vec<Need>,
     channel: Option<Key>,
 }
 
 #[derive(Debug)]
-struct Held {
+struct LiveGrant {
     fence: Fence,
-    share: Share,
+    share: Allocation,
     session: Option<SessionId>,
     delay_ms: u64,
     /// When its locks are free, if the grant has ended.
@@ -49,13 +49,13 @@ pub(super) struct Ledger {
     items: Items,
     accounts: Accounts,
     tainted: Vec<Key>,
-    held: Vec<Held>,
+    held: Vec<LiveGrant>,
     waiting: Vec<Claim>,
     /// For each channel that the round robin of a worker took, those that it could have taken at each of its turns since.
     overdue: Vec<(Turn, Option<Vec<Key>>)>,
     /// Whether the present events have a single cause, so that the order among claims and channels is known.
     is_in_order: bool,
-    met: Met,
+    met: Coverage,
 }
 
 impl Ledger {
@@ -71,7 +71,7 @@ impl Ledger {
             waiting: Vec::new(),
             overdue: Vec::new(),
             is_in_order: false,
-            met: Met::new(),
+            met: Coverage::new(),
         }
     }
 
@@ -79,7 +79,7 @@ impl Ledger {
         *self.met.entry(case.to_owned()).or_default() += 1;
     }
 
-    pub(super) fn into_met(self) -> Met {
+    pub(super) fn into_met(self) -> Coverage {
         self.met
     }
 
@@ -186,7 +186,7 @@ impl Ledger {
     }
 
     fn release(&mut self, fence: Fence) -> Checked {
-        let is_held = |held: &&mut Held| held.fence == fence && held.free_from.is_none();
+        let is_held = |held: &&mut LiveGrant| held.fence == fence && held.free_from.is_none();
         let found = self.held.iter_mut().find(is_held);
         let was_held = found.map(|held| held.free_from = Some(self.now));
         hold(was_held.is_some(), "a grant ends once", || {

@@ -14,13 +14,13 @@ use proptest::prelude::*;
 pub(super) struct Step {
     pub(super) begins_snapshot: bool,
     pub(super) gap_ms: u64,
-    pub(super) asks: Vec<Ask>,
+    pub(super) asks: Vec<RequestSpec>,
     /// Whether empty entries follow until no work is left.
     pub(super) settles: bool,
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Ask {
+pub(super) struct RequestSpec {
     pub(super) verb: Verb,
     /// The digits of this number choose the client and the values of the command.
     pub(super) choice: u64,
@@ -94,7 +94,8 @@ const EIGHT_DAYS_MS: u64 = 8 * 24 * 3_600_000;
 pub(super) fn steps(count: core::ops::Range<usize>) -> impl Strategy<Value = Vec<Step>> {
     let verbs = WEIGHTS.map(|(weight, verb)| core::iter::repeat_n(verb, weight));
     let verb = proptest::sample::select(verbs.into_iter().flatten().collect::<Vec<_>>());
-    let ask = (verb, any::<u64>().no_shrink()).prop_map(|(verb, choice)| Ask { verb, choice });
+    let ask =
+        (verb, any::<u64>().no_shrink()).prop_map(|(verb, choice)| RequestSpec { verb, choice });
     // Steps of 100 ms let ends coincide.
     let gap_ms = prop_oneof![
         240 => Just(0),
@@ -118,7 +119,7 @@ pub(super) fn steps(count: core::ops::Range<usize>) -> impl Strategy<Value = Vec
 pub(super) struct Dice(u64);
 
 impl Dice {
-    pub(super) const fn of(ask: &Ask) -> Self {
+    pub(super) const fn of(ask: &RequestSpec) -> Self {
         Self(ask.choice)
     }
 

@@ -3,13 +3,13 @@
 //! All measurements take turns, and the best round of each counts, because the speed of a shared
 //! machine changes within seconds.
 
-use super::{BATCH, FEW_LOCKS, LEASE, Log, beside, claim, granted};
+use super::{BATCH, BenchMachine, FEW_LOCKS, LEASE, beside, claim, granted};
 use bytes::Bytes;
 use std::time::Duration;
 use tenure_core::protocol::answer::{Answer, Event};
-use tenure_core::protocol::command::{Client, Mode, Operation};
+use tenure_core::protocol::command::{Mode, Operation, RetryIdentity};
 use tenure_core::protocol::key::{Key, Value};
-use tenure_core::protocol::lock_set::Parts;
+use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::query::{ChannelOrder, Group};
 
 const LIMITS: u64 = 10_000;
@@ -22,13 +22,13 @@ const ROUNDS: u64 = 50;
 /// The repetitions in one round.
 const CYCLES: u64 = 4096;
 
-impl Log {
+impl BenchMachine {
     /// Applies these commands in entries of 64, and returns the time. None may be refused.
     fn run(&mut self, operations: impl Iterator<Item = Operation>) -> Duration {
         let (mut operations, mut spent) = (operations.peekable(), Duration::ZERO);
         while operations.peek().is_some() {
             for operation in operations.by_ref().take(BATCH) {
-                self.push(Client::None, operation);
+                self.push(RetryIdentity::None, operation);
             }
             spent += self.flush();
             for event in &self.events {
@@ -63,7 +63,7 @@ fn limited(number: u64, applying: u64) -> Operation {
     let pairs = names.iter().map(|name| (&**name, Value::U64(number)));
     let pairs = Key::from_pairs(&pairs.collect::<Vec<_>>()).expect("pairs");
     claim(
-        Parts::one(pairs.limited(1).expect("pairs"), Mode::Shared),
+        LockSet::one(pairs.limited(1).expect("pairs"), Mode::Shared),
         LEASE,
     )
 }
@@ -83,8 +83,8 @@ fn push(number: u64) -> Operation {
 }
 
 /// Microseconds to push an item, to take one, and to report it as done, among ready channels.
-fn item_us(log: &mut Log, round: u64) -> [f64; 3] {
-    let next = Parts::next_item(QUEUE, None, ChannelOrder::Oldest).expect("a queue");
+fn item_us(log: &mut BenchMachine, round: u64) -> [f64; 3] {
+    let next = LockSet::next_item(QUEUE, None, ChannelOrder::Oldest).expect("a queue");
     let mut spent = [Duration::ZERO; 3];
     let pushed = CHANNELS + round * CYCLES;
     for first in (pushed..pushed + CYCLES).step_by(BATCH) {
@@ -106,7 +106,7 @@ fn keep_best<const N: usize>(best: &mut [f64; N], times: [f64; N]) {
 
 /// Prints the times.
 pub(crate) fn run() {
-    let [mut locks, mut limits, mut items] = [(); 3].map(|()| Log::new());
+    let [mut locks, mut limits, mut items] = [(); 3].map(|()| BenchMachine::new());
     locks.fill(FEW_LOCKS, LEASE, None);
     limits.fill(FEW_LOCKS, LEASE, None);
     limits.run((0..LIMITS).map(limit));

@@ -12,7 +12,7 @@ mod thresholds;
 use bytes::Bytes;
 use cap::Cap;
 use rustix::time::{ClockId, clock_gettime};
-use snapshot_install::{Install, config, install};
+use snapshot_install::{InstallCost, config, install};
 use std::alloc::System;
 use std::time::Duration;
 use tenure_core::base::ids::{
@@ -22,14 +22,14 @@ use tenure_core::base::level::Level;
 use tenure_core::base::limits::SNAPSHOT_SLICE_RECORDS;
 use tenure_core::base::time::ClusterTime;
 use tenure_core::entry::{Entry, EntryKind};
-use tenure_core::machine::snapshot::{Restore, Slice};
-use tenure_core::machine::{Form, Limits, Machine};
+use tenure_core::machine::snapshot::{SnapshotRestorer, SnapshotSlice};
+use tenure_core::machine::{Limits, Machine, StateScope};
 use tenure_core::protocol::answer::{Answer, Event};
 use tenure_core::protocol::command::{
-    Acquire, Client, Command, CommandId, Life, Mode, Operation, Validity,
+    Acquire, Command, CommandId, Lifetime, Mode, Operation, RetryIdentity, Validity,
 };
 use tenure_core::protocol::key::Key;
-use tenure_core::protocol::lock_set::Parts;
+use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::protocol::log_codec;
 
 #[global_allocator]
@@ -40,10 +40,10 @@ const FEW_LOCKS: u64 = 10_000;
 const EXPIRING: u64 = 100_000;
 const CYCLES: u64 = 200_000;
 const BATCH: usize = 64;
-const LEASE: Life = Life::Lease { ttl_ms: 600_000 };
+const LEASE: Lifetime = Lifetime::Lease { ttl_ms: 600_000 };
 
 /// A machine that applies its own entries.
-struct Log {
+struct BenchMachine {
     machine: Machine,
     stamp_ms: u64,
     seq: u64,
@@ -51,7 +51,7 @@ struct Log {
     commands: Vec<Bytes>,
 }
 
-impl Log {
+impl BenchMachine {
     fn new() -> Self {
         let mut log = Self {
             machine: Machine::new().in_cluster(config().shared().clone()),
@@ -77,7 +77,7 @@ impl Log {
         cpu_time() - start
     }
 
-    fn push(&mut self, client: Client, operation: Operation) {
+    fn push(&mut self, client: RetryIdentity, operation: Operation) {
         self.seq += 1;
         self.commands.push(log_codec::encode(&Command {
             validity: Validity::ALWAYS,
@@ -103,9 +103,9 @@ impl Log {
     }
 
     /// Acquires `count` locks, all of one kind.
-    fn fill(&mut self, count: u64, life: Life, session: Option<SessionId>) {
+    fn fill(&mut self, count: u64, life: Lifetime, session: Option<SessionId>) {
         for number in 0..count {
-            let client = session.map_or(Client::None, |id| Client::Session {
+            let client = session.map_or(RetryIdentity::None, |id| RetryIdentity::Session {
                 id,
                 seq: RequestSeq::new(number + 1),
                 done_through: RequestSeq::new(number.saturating_sub(BATCH as u64)),
@@ -130,7 +130,7 @@ impl Log {
     fn open_session(&mut self) -> SessionId {
         let identifier = Bytes::new();
         self.push(
-            Client::None,
+            RetryIdentity::None,
             Operation::OpenSession {
                 ttl_ms: 3_600_000,
                 identifier,
@@ -161,14 +161,14 @@ impl Log {
         for _ in 0..cycles / BATCH as u64 {
             for _ in 0..BATCH {
                 number += 7919;
-                self.push(Client::None, claim(number));
+                self.push(RetryIdentity::None, claim(number));
             }
             spent[0] += self.flush();
             let granted: Vec<(Key, Fence)> = self.events.iter().filter_map(granted).collect();
             assert_eq!(granted.len(), BATCH, "each claim is granted");
             for (key, fence) in granted {
                 self.push(
-                    Client::None,
+                    RetryIdentity::None,
                     Operation::Release {
                         key,
                         fence,
@@ -200,9 +200,9 @@ fn granted(event: &Event) -> Option<(Key, Fence)> {
 }
 
 /// A claim with 20 bytes of path and 12 of holder.
-fn acquire(number: u64, life: Life) -> Operation {
+fn acquire(number: u64, life: Lifetime) -> Operation {
     let key = Key::from_path(&format!("jobs/nightly/{number:07}")).expect("a path");
-    claim(Parts::one(key, Mode::Exclusive), life)
+    claim(LockSet::one(key, Mode::Exclusive), life)
 }
 
 /// A claim for a lock that is none of the first `others`.
@@ -210,7 +210,7 @@ fn beside(others: u64, number: u64) -> Operation {
     acquire(others + number % others, LEASE)
 }
 
-fn claim(parts: Parts, life: Life) -> Operation {
+fn claim(parts: LockSet, life: Lifetime) -> Operation {
     Operation::Acquire(Acquire {
         holder: Bytes::from_static(b"web@host-123"),
         ..Acquire::of(parts, life)
@@ -218,9 +218,9 @@ fn claim(parts: Parts, life: Life) -> Operation {
 }
 
 /// A machine with `count` locks, and the heap bytes per lock.
-fn filled(count: u64, life: Life) -> (f64, Log) {
-    let mut log = Log::new();
-    let session = (life == Life::Session).then(|| log.open_session());
+fn filled(count: u64, life: Lifetime) -> (f64, BenchMachine) {
+    let mut log = BenchMachine::new();
+    let session = (life == Lifetime::Session).then(|| log.open_session());
     let before = ALLOCATOR.allocated();
     log.fill(count, life, session);
     let bytes = ALLOCATOR.allocated() - before;
@@ -231,7 +231,7 @@ fn filled(count: u64, life: Life) -> (f64, Log) {
 /// and the number of steps. With an open snapshot that is not written further, each step leaves an
 /// old image.
 fn expiry_ms(with_snapshot: bool) -> (f64, f64, usize) {
-    let mut log = Log::new();
+    let mut log = BenchMachine::new();
     log.fill(EXPIRING, LEASE, None);
     if with_snapshot {
         log.machine.open_snapshot();
@@ -243,7 +243,7 @@ fn expiry_ms(with_snapshot: bool) -> (f64, f64, usize) {
 }
 
 /// The cost of a machine's snapshot, in processor time.
-struct Snapshot {
+struct SnapshotCost {
     id: SnapshotId,
     chunks: Vec<Bytes>,
     open: Duration,
@@ -255,7 +255,7 @@ struct Snapshot {
 }
 
 /// Makes a snapshot of a million locks, and a machine from it.
-fn snapshot(log: &mut Log) -> Snapshot {
+fn snapshot(log: &mut BenchMachine) -> SnapshotCost {
     let open = timed(|| log.machine.open_snapshot()).1;
     let (mut sweep, mut slice_max) = (Duration::ZERO, Duration::ZERO);
     let mut chunks = Vec::new();
@@ -264,12 +264,12 @@ fn snapshot(log: &mut Log) -> Snapshot {
         sweep += took;
         slice_max = slice_max.max(took);
         match slice.expect("a snapshot is open") {
-            Slice::More => {}
-            Slice::Chunk { bytes, .. } => chunks.push(bytes),
-            Slice::Done { id, .. } => break id,
+            SnapshotSlice::More => {}
+            SnapshotSlice::Chunk { bytes, .. } => chunks.push(bytes),
+            SnapshotSlice::Done { id, .. } => break id,
         }
     };
-    let mut restore = Restore::new(id, Limits::default(), Seed::new(1));
+    let mut restore = SnapshotRestorer::new(id, Limits::default(), Seed::new(1));
     let (mut sum, mut chunk_max) = (Duration::ZERO, Duration::ZERO);
     for chunk in &chunks {
         let (read, took) = timed(|| restore.chunk(chunk));
@@ -280,7 +280,7 @@ fn snapshot(log: &mut Log) -> Snapshot {
     let (machine, finish) = timed(|| restore.finish());
     let machine = machine.expect("it is what was written");
     assert_eq!(machine.digest(), log.machine.digest(), "it is the same");
-    Snapshot {
+    SnapshotCost {
         id,
         chunks,
         open,
@@ -294,16 +294,16 @@ fn snapshot(log: &mut Log) -> Snapshot {
 
 /// What a server without locks needs to receive a snapshot: bytes of its machine, the peak between
 /// two chunks, and the time.
-struct Opaque {
+struct QuorumOnlyCost {
     bytes: usize,
     bytes_max: usize,
     read: Duration,
 }
 
-fn opaque(of: &Snapshot) -> Opaque {
+fn opaque(of: &SnapshotCost) -> QuorumOnlyCost {
     let before = ALLOCATOR.allocated();
-    let restore = Restore::new(of.id, Limits::default(), Seed::new(1));
-    let mut restore = restore.in_form(Form::Witness);
+    let restore = SnapshotRestorer::new(of.id, Limits::default(), Seed::new(1));
+    let mut restore = restore.in_form(StateScope::Witness);
     let (mut read, mut bytes_max) = (Duration::ZERO, 0);
     for chunk in &of.chunks {
         let (taken, took) = timed(|| restore.chunk(chunk));
@@ -314,14 +314,14 @@ fn opaque(of: &Snapshot) -> Opaque {
     let (machine, took) = timed(|| restore.finish());
     let machine = machine.expect("it is what was written");
     assert_eq!(machine.locks_len(), 0, "a witness has none");
-    Opaque {
+    QuorumOnlyCost {
         bytes: ALLOCATOR.allocated() - before,
         bytes_max,
         read: read + took,
     }
 }
 
-impl Snapshot {
+impl SnapshotCost {
     fn bytes(&self) -> usize {
         self.chunks.iter().map(Bytes::len).sum()
     }
@@ -329,11 +329,11 @@ impl Snapshot {
 
 /// Installs a later snapshot from a peer on a server that has the machine of `log` and its snapshot
 /// `old`.
-fn installed(mut log: Log, old: &Snapshot) -> Install {
+fn installed(mut log: BenchMachine, old: &SnapshotCost) -> InstallCost {
     log.flush(); // an entry without commands
     let new = snapshot(&mut log);
     let chunks = u32::try_from(old.chunks.len()).expect("they are few");
-    let mut restore = Restore::new(old.id, Limits::default(), Seed::new(1));
+    let mut restore = SnapshotRestorer::new(old.id, Limits::default(), Seed::new(1));
     for chunk in &old.chunks {
         restore.chunk(chunk).expect("it is what was written");
     }
@@ -352,7 +352,7 @@ fn millis(time: Duration) -> f64 {
     time.as_secs_f64() * 1e3
 }
 
-fn say(snapshot: &Snapshot, of: &str) {
+fn say(snapshot: &SnapshotCost, of: &str) {
     println!(
         "a snapshot of a million locks {of}: {:.1} MB in {} chunks, {:.3} s (to open it {:.3} ms, the longest slice {:.3} ms)",
         snapshot.bytes() as f64 / 1e6,
@@ -388,10 +388,10 @@ fn main() {
     let witness = opaque(&before);
     let install = installed(log, &before);
     drop(before);
-    let (in_session, mut log) = filled(LOCKS, Life::Session);
+    let (in_session, mut log) = filled(LOCKS, Lifetime::Session);
     let of_a_session = snapshot(&mut log);
     drop(log);
-    let mut log = Log::new();
+    let mut log = BenchMachine::new();
     log.fill(FEW_LOCKS, LEASE, None);
     let few = log.cycle_us(FEW_LOCKS);
     drop(log);

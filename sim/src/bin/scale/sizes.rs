@@ -1,11 +1,11 @@
 //! Measures one operation among many locks, waiters or sessions: `cargo scale --sizes`.
 
-use super::{BATCH, CYCLES, LEASE, Log, acquire, granted, timed};
+use super::{BATCH, BenchMachine, CYCLES, LEASE, acquire, granted, timed};
 use bytes::Bytes;
 use std::time::Duration;
 use tenure_core::base::ids::{RequestSeq, SessionId, TicketId, ZoneId};
 use tenure_core::protocol::answer::{Answer, Event};
-use tenure_core::protocol::command::{Acquire, Client, Life, Operation};
+use tenure_core::protocol::command::{Acquire, Lifetime, Operation, RetryIdentity};
 use tenure_core::query::{self, Listing};
 
 /// Locks per session.
@@ -27,17 +27,17 @@ fn plot(what: &str, unit: &str, sizes: &[u64], cost: impl Fn(u64) -> f64) {
 }
 
 /// A machine with `count` held locks, in sessions of a hundred each.
-fn held(count: u64) -> Log {
-    let mut log = Log::new();
+fn held(count: u64) -> BenchMachine {
+    let mut log = BenchMachine::new();
     for first in (0..count).step_by(LOCKS_A_SESSION as usize) {
         let id = log.open_session();
         for number in 0..LOCKS_A_SESSION {
-            let client = Client::Session {
+            let client = RetryIdentity::Session {
                 id,
                 seq: RequestSeq::new(number + 1),
                 done_through: RequestSeq::new(number),
             };
-            log.push(client, acquire(first + number, Life::Session));
+            log.push(client, acquire(first + number, Lifetime::Session));
         }
         log.flush();
     }
@@ -60,7 +60,7 @@ fn listed_ms(count: u64) -> f64 {
 /// The time for one hand-over in a long queue: a client joins it, the holder releases the lock, and
 /// the first waiter confirms the offer.
 fn among_waiters(count: u64) -> f64 {
-    let mut log = Log::new();
+    let mut log = BenchMachine::new();
     let claim = || {
         let Operation::Acquire(claim) = acquire(0, LEASE) else {
             unreachable!("it is a claim");
@@ -70,11 +70,11 @@ fn among_waiters(count: u64) -> f64 {
             ..claim
         })
     };
-    log.push(Client::None, claim());
+    log.push(RetryIdentity::None, claim());
     log.flush();
     let mut held = log.events.iter().find_map(granted).expect("it is free");
     for number in 0..count {
-        log.push(Client::None, claim());
+        log.push(RetryIdentity::None, claim());
         if log.commands.len() == BATCH || number + 1 == count {
             log.flush();
         }
@@ -82,12 +82,12 @@ fn among_waiters(count: u64) -> f64 {
     let mut spent = Duration::ZERO;
     for _ in 0..WAITS {
         let (key, fence) = held;
-        log.push(Client::None, claim());
+        log.push(RetryIdentity::None, claim());
         let all = false;
-        log.push(Client::None, Operation::Release { key, fence, all });
+        log.push(RetryIdentity::None, Operation::Release { key, fence, all });
         spent += log.flush();
         let ticket = log.events.iter().find_map(offered).expect("a claim waits");
-        log.push(Client::None, Operation::Confirm { ticket });
+        log.push(RetryIdentity::None, Operation::Confirm { ticket });
         spent += log.flush();
         held = log.events.iter().find_map(granted).expect("it is granted");
     }
@@ -103,11 +103,11 @@ fn offered(event: &Event) -> Option<TicketId> {
 
 /// The time for a keep-alive among `count` sessions.
 fn among_sessions(count: u64) -> f64 {
-    let mut log = Log::new();
+    let mut log = BenchMachine::new();
     let mut sessions = Vec::new();
     for number in 0..count {
         log.push(
-            Client::None,
+            RetryIdentity::None,
             Operation::OpenSession {
                 ttl_ms: 3_600_000,
                 identifier: Bytes::new(),
@@ -125,7 +125,7 @@ fn among_sessions(count: u64) -> f64 {
     for _ in 0..CYCLES / BATCH as u64 {
         for _ in 0..BATCH {
             let session = *next.by_ref().nth(7919).expect("there are sessions");
-            log.push(Client::None, Operation::KeepAlive { session });
+            log.push(RetryIdentity::None, Operation::KeepAlive { session });
         }
         log.stamp_ms += 1;
         spent += log.flush();

@@ -9,16 +9,16 @@ use tenure_core::base::ids::{Boot, ClusterId, Fence, NodeId, Seed, SnapshotId};
 use tenure_core::base::time::HostTime;
 use tenure_core::config::{Config, Member};
 use tenure_core::machine::Machine;
-use tenure_core::machine::snapshot::Restore;
+use tenure_core::machine::snapshot::SnapshotRestorer;
 use tenure_core::node::input::Input;
 use tenure_core::node::output::{OperatorEvent, Output};
-use tenure_core::node::storage::snapshots::Restored;
-use tenure_core::node::{Node, Origin, Secrets};
+use tenure_core::node::storage::snapshots::RestoredSnapshot;
+use tenure_core::node::{InitialState, Node, Secrets};
 use tenure_core::replica::message::Message;
-use tenure_core::replica::record::Recovered;
+use tenure_core::replica::record::RecoveredState;
 
 /// The processor time of an installation.
-pub(crate) struct Install {
+pub(crate) struct InstallCost {
     /// The longest step of the node.
     pub(crate) step_max: Duration,
     /// The time to drop the replaced machine, on another thread than the loop.
@@ -31,9 +31,9 @@ pub(crate) fn install(
     old: (SnapshotId, u32),
     new: SnapshotId,
     chunks: &[Bytes],
-) -> Install {
+) -> InstallCost {
     let mut node = learner(machine, old);
-    let mut loop_of = Loop::default();
+    let mut loop_of = TimedLoop::default();
     let count = u32::try_from(chunks.len()).expect("they are few");
     let offer = Message::SnapshotOffer {
         id: new,
@@ -67,7 +67,7 @@ pub(crate) fn install(
                     loop_of.step(&mut node, Input::ChunkStored { slot, index });
                 }
                 Output::SnapshotDone { id, .. } => {
-                    let restored = restore.take().map(Restore::finish);
+                    let restored = restore.take().map(SnapshotRestorer::finish);
                     let machine = restored.expect("it was begun").expect("it is whole");
                     let machine = Box::new(machine);
                     loop_of.step(&mut node, Input::SnapshotRestored { id, machine });
@@ -83,20 +83,20 @@ pub(crate) fn install(
         new.slot,
         "it goes on from the snapshot"
     );
-    Install {
+    InstallCost {
         step_max: loop_of.step_max,
         retire,
     }
 }
 
 #[derive(Default)]
-struct Loop {
+struct TimedLoop {
     now_ns: u64,
     step_max: Duration,
     outputs: VecDeque<Output>,
 }
 
-impl Loop {
+impl TimedLoop {
     fn hear(&mut self, node: &mut Node, message: Message) {
         let (from, boot) = (NodeId::new(2), Boot::new(1));
         let input = Input::Peer {
@@ -129,12 +129,12 @@ pub(crate) fn config() -> Config {
 }
 
 fn learner(machine: Machine, (id, chunks): (SnapshotId, u32)) -> Node {
-    let recovered = Recovered {
+    let recovered = RecoveredState {
         boot: Boot::new(1),
         decided: id.slot,
-        ..Recovered::default()
+        ..RecoveredState::default()
     };
-    let restored = Restored {
+    let restored = RestoredSnapshot {
         id,
         chunks,
         machine,
@@ -143,7 +143,7 @@ fn learner(machine: Machine, (id, chunks): (SnapshotId, u32)) -> Node {
     let config = config();
     Node::boot(
         &config,
-        Origin::of(&config, Fence::new(1)),
+        InitialState::of(&config, Fence::new(1)),
         recovered,
         Some(restored),
         &Secrets::new([7; 32]),

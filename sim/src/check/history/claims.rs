@@ -1,11 +1,11 @@
 //! What claims ask for, and what they get.
 
-use super::Claim;
+use super::PendingClaim;
 use crate::check::items::is_channel_for;
 use crate::run::coverage::{Mark, Marks};
 use tenure_core::protocol::answer::Grant;
-use tenure_core::protocol::command::{Acquire, Life, Mode, Operation};
-use tenure_core::protocol::lock_set::{Part, Parts};
+use tenure_core::protocol::command::{Acquire, Lifetime, Mode, Operation};
+use tenure_core::protocol::lock_set::{LockSet, Part};
 
 /// The claim reduced to what it got: a claim for any of several locks becomes a claim for one.
 pub(super) fn chosen(acquire: &Acquire, grant: &Grant) -> Acquire {
@@ -22,14 +22,14 @@ pub(super) fn chosen(acquire: &Acquire, grant: &Grant) -> Acquire {
 /// How long a grant lives without renewal; none if it has no end of its own.
 pub(super) const fn lives_for(grant: &Grant) -> Option<u64> {
     match grant.life {
-        Life::Lease { ttl_ms } | Life::Fixed { ms: ttl_ms } => Some(ttl_ms),
-        Life::Static => grant.remaining_ms,
-        Life::Session => None,
+        Lifetime::Lease { ttl_ms } | Lifetime::Fixed { ms: ttl_ms } => Some(ttl_ms),
+        Lifetime::Static => grant.remaining_ms,
+        Lifetime::Session => None,
     }
 }
 
 /// Whether a claim got what it waited for. The capacity of permits may have changed meanwhile.
-pub(super) fn is_asked_for(claim: &Claim, granted: &Parts) -> bool {
+pub(super) fn is_asked_for(claim: &PendingClaim, granted: &LockSet) -> bool {
     let asked = &claim.parts;
     if asked.is_for_item() {
         return is_channel_for(asked, granted);
@@ -44,7 +44,7 @@ pub(super) fn is_asked_for(claim: &Claim, granted: &Parts) -> bool {
         (Mode::Permits { n, .. }, Mode::Permits { n: got, .. }) => n == got,
         (asked, granted) => asked == granted,
     };
-    let keys = |parts: &Parts| {
+    let keys = |parts: &LockSet| {
         parts
             .iter()
             .map(|part| part.key.clone())
@@ -53,7 +53,7 @@ pub(super) fn is_asked_for(claim: &Claim, granted: &Parts) -> bool {
     keys(asked) == keys(granted) && asked.iter().zip(granted.iter()).all(same)
 }
 
-pub(super) fn note_modes(parts: &Parts, marks: &mut Marks) {
+pub(super) fn note_modes(parts: &LockSet, marks: &mut Marks) {
     for part in parts.iter() {
         match part.mode {
             Mode::Exclusive | Mode::Shared => {}

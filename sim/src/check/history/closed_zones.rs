@@ -6,25 +6,25 @@ use super::History;
 use crate::run::coverage::{Mark, Marks};
 use std::collections::{BTreeMap, BTreeSet};
 use tenure_core::base::ids::{SessionId, TicketId, ZoneId};
-use tenure_core::config::{Access, Change, Shared};
+use tenure_core::config::{Access, Change, SharedConfig};
 use tenure_core::protocol::answer::{Answer, Event, Refusal};
 use tenure_core::protocol::command::{Command, CommandId, Operation};
 
 /// The zones that operators closed.
 #[derive(Debug, Default)]
-pub(super) struct Closed {
+pub(super) struct ClosedZones {
     zones: BTreeMap<ZoneId, Access>,
     /// All sessions that were ever opened. A repeated answer about them is nothing new.
     sessions: BTreeSet<SessionId>,
 }
 
-impl Closed {
+impl ClosedZones {
     fn access(&self, zone: ZoneId) -> Access {
         self.zones.get(&zone).copied().unwrap_or_default()
     }
 
     /// The shared configuration was changed. `shared` has the names of zones.
-    pub(super) fn on_changed(&mut self, shared: &Shared, change: &Change) {
+    pub(super) fn on_changed(&mut self, shared: &SharedConfig, change: &Change) {
         if let Change::Access { name, access } = change
             && let Some(zone) = shared.zone_named(name)
         {

@@ -4,7 +4,7 @@ use super::super::Violations;
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use tenure_core::entry::{Entry, EntryKind};
-use tenure_core::protocol::command::{Client, Command, CommandId, Operation};
+use tenure_core::protocol::command::{Command, CommandId, Operation, RetryIdentity};
 use tenure_core::protocol::log_codec;
 
 /// Whether the answer is remembered under the request's key (rule 15).
@@ -13,7 +13,7 @@ pub(super) const fn is_remembered(command: &Command) -> bool {
         command.operation,
         Operation::Renew { .. } | Operation::KeepAlive { .. }
     );
-    matches!(command.client, Client::Key(_)) && !renews
+    matches!(command.client, RetryIdentity::Key(_)) && !renews
 }
 
 /// Decodes the commands of an entry.

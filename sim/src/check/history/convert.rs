@@ -2,22 +2,22 @@
 //! grant that replaces the old one.
 
 use super::super::Violations;
-use super::super::lease_validity::Beliefs;
+use super::super::lease_validity::LeaseValidityChecker;
 use super::reentry::is_within;
-use super::{Case, Claim, History};
+use super::{AnsweredCommand, History, PendingClaim};
 use crate::run::coverage::{Mark, Marks};
 use tenure_core::base::ids::{Fence, TicketId};
 use tenure_core::protocol::answer::{Answer, Blocker, Grant};
 use tenure_core::protocol::command::{Command, Convert, Mode, Operation};
-use tenure_core::protocol::lock_set::{Part, Parts};
+use tenure_core::protocol::lock_set::{LockSet, Part};
 
 impl History {
     /// A conversion was answered for the first time, and not refused.
     pub(super) fn on_converted(
         &mut self,
         convert: &Convert,
-        case: &Case<'_>,
-        beliefs: &mut Beliefs,
+        case: &AnsweredCommand<'_>,
+        beliefs: &mut LeaseValidityChecker,
         errors: &mut Violations,
         marks: &mut Marks,
     ) {
@@ -42,11 +42,11 @@ impl History {
 
     /// The parts of the conversion that differ from what the grant has. The conversion waits only
     /// in their queues.
-    fn changed(&self, command: &Command, convert: &Convert) -> Option<Parts> {
+    fn changed(&self, command: &Command, convert: &Convert) -> Option<LockSet> {
         let live = self.locks.live(command.zone, convert.fence)?;
         let is_held = |part: &&Part| live.parts.of(&part.key).is_some_and(|held| held == *part);
         let changed = convert.parts.iter().filter(|part| !is_held(part));
-        Parts::new(changed.cloned().collect()).ok()
+        LockSet::new(changed.cloned().collect()).ok()
     }
 
     fn has_less(
@@ -74,7 +74,7 @@ impl History {
         &mut self,
         (old, grant): (Fence, &Grant),
         at_once: bool,
-        beliefs: &mut Beliefs,
+        beliefs: &mut LeaseValidityChecker,
         errors: &mut Violations,
     ) {
         let place = (grant.zone, old);
@@ -100,7 +100,7 @@ impl History {
             let wanted = (command.zone, &parts, self.stamp);
             self.order.on_conversion_queued(ticket, wanted, errors);
         }
-        self.tickets.entry(ticket).or_insert_with(|| Claim {
+        self.tickets.entry(ticket).or_insert_with(|| PendingClaim {
             command: command.clone(),
             parts: convert.parts.clone(),
         });
@@ -133,7 +133,7 @@ impl History {
 }
 
 /// Whether `held` has at least as many permits of each lock as `asked`.
-fn has_permits(asked: &Parts, held: &Parts) -> bool {
+fn has_permits(asked: &LockSet, held: &LockSet) -> bool {
     let number = |part: &Part| match part.mode {
         Mode::Permits { n, .. } => n,
         _ => 0,

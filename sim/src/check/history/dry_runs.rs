@@ -6,7 +6,7 @@ use super::History;
 use crate::run::coverage::{Mark, Marks};
 use tenure_core::base::ids::{Seed, Slot};
 use tenure_core::entry::{Entry, EntryKind};
-use tenure_core::machine::snapshot::{Restore, Slice};
+use tenure_core::machine::snapshot::{SnapshotRestorer, SnapshotSlice};
 use tenure_core::protocol::answer::{Answer, Event, Refusal, Table};
 use tenure_core::protocol::command::Command;
 use tenure_core::protocol::log_codec;
@@ -49,12 +49,12 @@ impl History {
         let mut chunks = Vec::new();
         let id = loop {
             match self.machine.snapshot_slice(usize::MAX)? {
-                Slice::More => {}
-                Slice::Chunk { bytes, .. } => chunks.push(bytes),
-                Slice::Done { id, .. } => break id,
+                SnapshotSlice::More => {}
+                SnapshotSlice::Chunk { bytes, .. } => chunks.push(bytes),
+                SnapshotSlice::Done { id, .. } => break id,
             }
         };
-        let mut restore = Restore::new(id, self.limits, Seed::default());
+        let mut restore = SnapshotRestorer::new(id, self.limits, Seed::default());
         for chunk in &chunks {
             restore.chunk(chunk).ok()?;
         }

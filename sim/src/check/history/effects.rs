@@ -1,13 +1,17 @@
 //! Compares the effects of commands with what their clients were told.
 
 use super::super::Violations;
-use super::{Case, History};
+use super::{AnsweredCommand, History};
 use tenure_core::protocol::answer::Answer;
 
 impl History {
     /// A command was answered. If it took effect, its client must not have been told that it would
     /// not.
-    pub(super) fn is_done_for_a_caller(&mut self, case: &Case<'_>, errors: &mut Violations) {
+    pub(super) fn is_done_for_a_caller(
+        &mut self,
+        case: &AnsweredCommand<'_>,
+        errors: &mut Violations,
+    ) {
         let did_something = match case.answer {
             Answer::Refused(_) | Answer::Offered { .. } => false,
             Answer::Granted(grant) => !grant.replayed,

@@ -3,8 +3,8 @@
 use super::History;
 use crate::check::Violations;
 use crate::workload::ZONE;
-use tenure_core::config::Reach;
-use tenure_core::query::{EventId, EventPage, EventQuery, Transition, event_page};
+use tenure_core::config::PermittedLocks;
+use tenure_core::query::{EventId, EventPage, EventQuery, LockEvent, event_page};
 
 impl History {
     /// A client got a page of the history of some locks.
@@ -32,13 +32,13 @@ impl History {
                 after: Some(after),
                 limit: page.transitions.len() + 1,
             },
-            &Reach::ALL,
+            &PermittedLocks::ALL,
         );
         if truth.is_cut || page.is_cut && first.is_none() {
             return;
         }
         let truth = truth.transitions.into_iter();
-        let truth: Vec<Transition> = truth.filter(|one| one.moment <= page.upto).collect();
+        let truth: Vec<LockEvent> = truth.filter(|one| one.moment <= page.upto).collect();
         errors.check(
             truth == page.transitions,
             "what is told of the past is all that happened",

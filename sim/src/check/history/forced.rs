@@ -1,7 +1,7 @@
 //! Grants and sessions that operators end, by the log.
 
 use super::super::Violations;
-use super::super::lease_validity::Beliefs;
+use super::super::lease_validity::LeaseValidityChecker;
 use super::History;
 use crate::run::coverage::{Mark, Marks};
 use std::collections::BTreeSet;
@@ -13,7 +13,7 @@ use tenure_core::protocol::key::Key;
 
 /// What operators took or revoked.
 #[derive(Debug, Default)]
-pub(super) struct Taken {
+pub(super) struct ForcedGrants {
     all: BTreeSet<(ZoneId, Fence)>,
     /// Grants that operators revoked with a delay.
     wanted: BTreeSet<(ZoneId, Fence)>,
@@ -61,7 +61,7 @@ impl History {
         &mut self,
         slot: Slot,
         session: SessionId,
-        beliefs: &mut Beliefs,
+        beliefs: &mut LeaseValidityChecker,
         errors: &mut Violations,
     ) {
         for (zone, fence) in self.locks.on_session_killed(session, errors) {

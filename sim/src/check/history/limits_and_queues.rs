@@ -1,14 +1,14 @@
 //! Shows the checkers of limits and of items what the log does.
 
 use super::super::Violations;
-use super::super::lease_validity::Beliefs;
-use super::{Case, History};
+use super::super::lease_validity::LeaseValidityChecker;
+use super::{AnsweredCommand, History};
 use crate::run::coverage::{Mark, Marks};
 use crate::workload::ZONE;
 use std::time::Duration;
 use tenure_core::base::level::Level;
 use tenure_core::base::limits::{EXPIRY_BATCH_MAX, keys_before};
-use tenure_core::config::Reach;
+use tenure_core::config::PermittedLocks;
 use tenure_core::protocol::answer::{Answer, Event, Refusal};
 use tenure_core::protocol::command::{Command, Operation};
 use tenure_core::protocol::key::KeyKind;
@@ -43,8 +43,8 @@ impl History {
     /// The first answer to a command. Returns whether it is about a limit or an item.
     pub(super) fn on_worked(
         &mut self,
-        case: &Case<'_>,
-        beliefs: &Beliefs,
+        case: &AnsweredCommand<'_>,
+        beliefs: &LeaseValidityChecker,
         errors: &mut Violations,
         marks: &mut Marks,
     ) -> bool {
@@ -191,7 +191,7 @@ impl History {
                 state: None,
                 paging: Paging::default(),
             };
-            query::items(machine, (zone, &all), &Reach::ALL, now).rows
+            query::items(machine, (zone, &all), &PermittedLocks::ALL, now).rows
         });
         items.collect()
     }
@@ -207,7 +207,12 @@ impl History {
 
     /// Checks the permits and items that are left at the end of a run.
     pub fn judge_work(&self, errors: &mut Violations, marks: &mut Marks) {
-        let limits = query::limits(&self.machine, ZONE, &LimitQuery::default(), &Reach::ALL);
+        let limits = query::limits(
+            &self.machine,
+            ZONE,
+            &LimitQuery::default(),
+            &PermittedLocks::ALL,
+        );
         let limits = limits.expect("a list of all limits is never refused");
         self.permits.judge(&limits.rows, errors, marks);
         self.items.judge(&self.items_left(), errors, marks);

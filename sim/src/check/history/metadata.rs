@@ -12,16 +12,16 @@ use tenure_core::protocol::tags::Tags;
 use tenure_core::query::LockView;
 
 /// The versions and taints written on a lock, each with the slot of its entry.
-type Writes = Vec<(Slot, Version, Tags)>;
+type MetadataWrites = Vec<(Slot, Version, Tags)>;
 
 /// All metadata and fence limits of locks.
 #[derive(Debug, Default)]
-pub(super) struct Cards(BTreeMap<(ZoneId, Key), Writes>, Gates);
+pub(super) struct MetadataLedger(BTreeMap<(ZoneId, Key), MetadataWrites>, MinFences);
 
 /// The lowest fence that each lock still accepts.
-type Gates = BTreeMap<(ZoneId, Key), Fence>;
+type MinFences = BTreeMap<(ZoneId, Key), Fence>;
 
-impl Cards {
+impl MetadataLedger {
     fn last(&self, zone: ZoneId, key: &Key) -> (Version, Tags) {
         let all = self.0.get(&(zone, key.clone()));
         let last = all.and_then(|all| all.last());

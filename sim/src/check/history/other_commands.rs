@@ -1,7 +1,7 @@
 //! Commands that change a lock or session without claiming or releasing it.
 
 use super::super::Violations;
-use super::{Case, History};
+use super::{AnsweredCommand, History};
 use crate::run::coverage::{Mark, Marks};
 use tenure_core::protocol::answer::Answer;
 use tenure_core::protocol::command::Operation;
@@ -10,7 +10,7 @@ impl History {
     /// An operator changed a lock or session, or a client wrote metadata on a lock.
     pub(super) fn on_operated(
         &mut self,
-        case: &Case<'_>,
+        case: &AnsweredCommand<'_>,
         errors: &mut Violations,
         marks: &mut Marks,
     ) {

@@ -1,14 +1,14 @@
 //! Re-entrant grants: which claims enter a grant of their own session, and which do not.
 
 use super::super::Violations;
-use super::super::locks::{Live, compatible};
+use super::super::locks::{LiveGrant, compatible};
 use super::History;
 use super::convert::converts;
 use crate::run::coverage::{Mark, Marks};
 use tenure_core::base::ids::Fence;
 use tenure_core::protocol::answer::{Blocker, Event, Grant, Loss, Refusal};
-use tenure_core::protocol::command::{Acquire, Client, Command, Mode, Operation};
-use tenure_core::protocol::lock_set::{Part, Parts};
+use tenure_core::protocol::command::{Acquire, Command, Mode, Operation, RetryIdentity};
+use tenure_core::protocol::lock_set::{LockSet, Part};
 
 const MODES: [Mode; 6] = [
     Mode::Null,
@@ -21,7 +21,7 @@ const MODES: [Mode; 6] = [
 
 /// Whether `held` covers `asked`: each key, in a mode that excludes every mode that the asked one
 /// excludes.
-pub(super) fn is_within(asked: &Parts, held: &Parts) -> bool {
+pub(super) fn is_within(asked: &LockSet, held: &LockSet) -> bool {
     let has = |part: &Part| {
         let mine = held.of(&part.key);
         mine.is_some_and(|mine| {
@@ -57,8 +57,8 @@ impl History {
 
     /// The re-entrant grant by which the session of a re-entrant claim already holds some of its
     /// locks.
-    pub(super) fn entered_by(&self, command: &Command) -> Option<&Live> {
-        let (Operation::Acquire(acquire), Client::Session { id, .. }) =
+    pub(super) fn entered_by(&self, command: &Command) -> Option<&LiveGrant> {
+        let (Operation::Acquire(acquire), RetryIdentity::Session { id, .. }) =
             (&command.operation, command.client)
         else {
             return None;
@@ -144,8 +144,8 @@ impl History {
         let waits = |blocker: &Blocker| blocker.fence == Fence::default();
         marks.sometimes(by.iter().any(waits), Mark::DeadlockInLine);
         let session = match command.client {
-            Client::Session { id, .. } => Some(id),
-            Client::None | Client::Key(_) => None,
+            RetryIdentity::Session { id, .. } => Some(id),
+            RetryIdentity::None | RetryIdentity::Key(_) => None,
         };
         // Other claims may wait for a claim with a priority or for a conversion, even if that has
         // no session.

@@ -2,7 +2,7 @@
 //! author saw.
 
 use super::super::Violations;
-use super::{Case, History};
+use super::{AnsweredCommand, History};
 use crate::run::coverage::{Mark, Marks};
 use tenure_core::base::ids::ChangeId;
 use tenure_core::base::limits::DEDUPE_MAX;
@@ -171,7 +171,7 @@ impl History {
     pub(super) fn on_configured(
         &mut self,
         configure: &Configure,
-        case: &Case<'_>,
+        case: &AnsweredCommand<'_>,
         errors: &mut Violations,
         marks: &mut Marks,
     ) {
@@ -198,7 +198,7 @@ impl History {
                 self.configured = mark.change;
                 let shared = self.machine.shared();
                 self.closed.on_changed(shared, &configure.change);
-                self.changes.push(Made {
+                self.changes.push(AppliedConfigChange {
                     expect: configure.expect,
                     by: by.into_owned(),
                     change: configure.change.clone(),
@@ -265,7 +265,7 @@ const fn operation(change: &Change) -> Option<Mark> {
 
 /// A change that was made, and the version that it followed.
 #[derive(Debug)]
-pub(super) struct Made {
+pub(super) struct AppliedConfigChange {
     expect: ChangeId,
     by: String,
     change: Change,

@@ -6,7 +6,7 @@ use crate::hardware::clock::DRIFT_PPM_MAX;
 use tenure_core::base::ids::{Boot, NodeId, Slot};
 use tenure_core::base::time::ClusterTime;
 use tenure_core::config::{self, ConfigRelation};
-use tenure_core::machine::{Form, Machine};
+use tenure_core::machine::{Machine, StateScope};
 use tenure_core::protocol::answer::{Answer, Event, Refusal};
 
 impl History {
@@ -36,7 +36,7 @@ impl History {
             return;
         };
         let detail = || format!("server {} at slot {slot}", server + 1);
-        let is_full = machine.form() == Form::Full;
+        let is_full = machine.form() == StateScope::Full;
         let is_same = !is_full || mine.digest == machine.digest();
         errors.check(is_same, "equal logs give equal digests", detail);
         let known = (machine.shared().mark(), machine.stamp(), machine.started());

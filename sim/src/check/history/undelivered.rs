@@ -9,7 +9,7 @@ use tenure_core::base::ids::{Slot, ZoneId};
 use tenure_core::base::level::Level;
 use tenure_core::base::time::ClusterTime;
 use tenure_core::protocol::answer::{Answer, Event, Grant};
-use tenure_core::protocol::command::{Client, Command, CommandId};
+use tenure_core::protocol::command::{Command, CommandId, RetryIdentity};
 use tenure_core::protocol::key::Key;
 
 /// The agreed time within which the grant of such a claim must end.
@@ -80,7 +80,7 @@ impl History {
     /// Remembers the holder of a grant that a server may have to give back: the claim had no key, or
     /// its user may have lost the right while it waited.
     pub(super) fn note_anonymous(&mut self, command: &Command, grant: &Grant) {
-        if command.client == Client::None || !command.principal.is_empty() {
+        if command.client == RetryIdentity::None || !command.principal.is_empty() {
             self.owners
                 .insert((grant.zone, grant.fence), grant.holder.clone());
         }

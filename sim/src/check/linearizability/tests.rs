@@ -1,7 +1,7 @@
 use super::*;
 use tenure_core::protocol::key::Key;
 
-fn call(client: usize, span: (Nanos, Nanos), told: Told) -> Call {
+fn call(client: usize, span: (Nanos, Nanos), told: CallOutcome) -> Call {
     Call {
         client,
         key: Key::from_path("the/lock").expect("a key"),
@@ -11,31 +11,31 @@ fn call(client: usize, span: (Nanos, Nanos), told: Told) -> Call {
     }
 }
 
-fn granted(fence: u64) -> Told {
-    Told::Granted {
+fn granted(fence: u64) -> CallOutcome {
+    CallOutcome::Granted {
         fence: Fence::new(fence),
         mode: Mode::Exclusive,
         kept: true,
     }
 }
 
-fn leased(fence: u64) -> Told {
-    Told::Granted {
+fn leased(fence: u64) -> CallOutcome {
+    CallOutcome::Granted {
         fence: Fence::new(fence),
         mode: Mode::Exclusive,
         kept: false,
     }
 }
 
-fn released(fence: u64) -> Told {
-    Told::Released {
+fn released(fence: u64) -> CallOutcome {
+    CallOutcome::Released {
         fence: Fence::new(fence),
         already: false,
     }
 }
 
-fn read(fences: &[u64]) -> Told {
-    Told::Read {
+fn read(fences: &[u64]) -> CallOutcome {
+    CallOutcome::Read {
         fences: fences.iter().map(|fence| Fence::new(*fence)).collect(),
     }
 }
@@ -104,9 +104,9 @@ fn fences_that_go_back_are_found() {
 #[test]
 fn one_that_has_less_is_held_beside_another() {
     let (fence, mode, kept) = (Fence::new(2), Mode::Shared, true);
-    let shared = Told::Granted { fence, mode, kept };
+    let shared = CallOutcome::Granted { fence, mode, kept };
     let fence = Fence::new(1);
-    let less = Told::Converted { fence, mode };
+    let less = CallOutcome::Converted { fence, mode };
     let mut calls = vec![
         call(1, (0, 10), granted(1)),
         call(2, (30, 40), shared),

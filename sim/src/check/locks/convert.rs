@@ -1,20 +1,20 @@
 //! Conversions: to a weaker mode under the same fence, or to a stronger one under a new fence.
 
-use super::{Locks, Violations};
+use super::{LockChecker, Violations};
 use tenure_core::base::ids::{Fence, ZoneId};
 use tenure_core::base::time::ClusterTime;
 use tenure_core::protocol::answer::Grant;
-use tenure_core::protocol::lock_set::{Part, Parts};
+use tenure_core::protocol::lock_set::{LockSet, Part};
 
 /// These locks, with the mode of one replaced by that of `part`.
-pub fn converted(parts: &Parts, part: &Part) -> Parts {
+pub fn converted(parts: &LockSet, part: &Part) -> LockSet {
     let change = |old: &Part| if old.key == part.key { part } else { old }.clone();
-    Parts::new(parts.iter().map(change).collect()).unwrap_or_else(|_| parts.clone())
+    LockSet::new(parts.iter().map(change).collect()).unwrap_or_else(|_| parts.clone())
 }
 
-impl Locks {
+impl LockChecker {
     /// A grant was converted to weaker modes.
-    pub fn on_less(&mut self, place: (ZoneId, Fence), to: &Parts) {
+    pub fn on_less(&mut self, place: (ZoneId, Fence), to: &LockSet) {
         if let Some(live) = self.live.get_mut(&place) {
             live.parts = to
                 .iter()

@@ -1,11 +1,11 @@
 //! Renewals. The end of a lease moves earlier only by one that names the renewal before it.
 
-use super::{Locks, Violations, after_ms};
+use super::{LockChecker, Violations, after_ms};
 use tenure_core::base::ids::Fence;
 use tenure_core::base::time::ClusterTime;
 use tenure_core::protocol::command::{Command, Operation};
 
-impl Locks {
+impl LockChecker {
     /// A grant got `ttl_ms` from now on: by a renewal, or because no client has heard of it.
     pub(super) fn on_renewed(
         &mut self,

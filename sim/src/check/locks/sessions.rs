@@ -1,10 +1,10 @@
 //! Sessions that ended, with their grants.
 
-use super::{Locks, Violations};
+use super::{LockChecker, Violations};
 use tenure_core::base::ids::{Fence, SessionId, ZoneId};
 use tenure_core::base::time::ClusterTime;
 
-impl Locks {
+impl LockChecker {
     /// A session ended without a request of its client.
     pub fn on_session_expired(
         &mut self,

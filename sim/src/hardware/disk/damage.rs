@@ -1,6 +1,6 @@
 //! Faults of disks that no sync prevents.
 
-use super::{Disk, Fate};
+use super::{CrashMode, Disk};
 use crate::rand::Rand;
 use crate::run::coverage::Marks;
 use tenure_core::wal::ATOM_BYTES;
@@ -10,7 +10,7 @@ impl Disk {
     pub fn stored(&self) -> Self {
         let mut image = self.clone();
         let (mut rand, mut marks) = (Rand::stream(0, "image"), Marks::default());
-        image.crash(Fate::Lost, &mut rand, &mut marks);
+        image.crash(CrashMode::Lost, &mut rand, &mut marks);
         image
     }
 

@@ -1,7 +1,7 @@
 //! The names of files. A new name is durable only after a sync of its folder. Until then a crash
 //! keeps or loses each change of a name independently, whatever happens to the content of the file.
 
-use super::Fate;
+use super::CrashMode;
 use crate::rand::Rand;
 use crate::run::coverage::{Mark, Marks};
 use std::collections::{BTreeMap, BTreeSet};
@@ -56,7 +56,7 @@ impl Folder {
     }
 
     /// The power fails: each unsynced change of a name is kept or lost.
-    pub(super) fn crash(&mut self, fate: Fate, rand: &mut Rand, marks: &mut Marks) {
+    pub(super) fn crash(&mut self, fate: CrashMode, rand: &mut Rand, marks: &mut Marks) {
         let both = self.cache.keys().chain(self.durable.keys());
         let ids: BTreeSet<SnapshotId> = both.copied().collect();
         for id in ids {

@@ -12,7 +12,7 @@ const OLD_MAX: usize = 128;
 
 /// The kind of message that a link loses.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Loss {
+pub enum LostMessageKind {
     /// `Prepare` messages.
     Prepares,
     /// `Accept` messages.
@@ -36,7 +36,7 @@ pub(super) struct Link {
     pub(super) bytes_per_s: u64,
     /// When the link has sent its last frame.
     free_at: Nanos,
-    pub(super) loss: Option<Loss>,
+    pub(super) loss: Option<LostMessageKind>,
     pub(super) last_arrival: Nanos,
     /// The arrival times of the frames in transit.
     under_way: VecDeque<Nanos>,
@@ -72,8 +72,8 @@ impl Link {
     /// Whether the link loses this kind of message.
     pub(super) const fn loses(&self, message: &Message) -> bool {
         match self.loss {
-            Some(Loss::Prepares) => matches!(message, Message::Prepare { .. }),
-            Some(Loss::Accepts) => matches!(message, Message::Accept { .. }),
+            Some(LostMessageKind::Prepares) => matches!(message, Message::Prepare { .. }),
+            Some(LostMessageKind::Accepts) => matches!(message, Message::Accept { .. }),
             None => false,
         }
     }

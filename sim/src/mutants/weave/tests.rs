@@ -35,7 +35,7 @@ fn functions_are_found_between_strings_and_comments() {
 
 #[test]
 fn each_body_has_its_number() {
-    let mut loom = Loom::default();
+    let mut loom = MutantSchema::default();
     assert!(loom.take(7, &changed("f(1)", "f(3)")));
     assert!(loom.take(9, &changed("f(1)", "f(4)")));
     let woven = loom.weave("core/a.rs", OLD);
@@ -48,7 +48,7 @@ fn each_body_has_its_number() {
 
 #[test]
 fn what_changes_more_than_bodies_is_not_woven() {
-    let mut loom = Loom::default();
+    let mut loom = MutantSchema::default();
     assert!(!loom.take(1, &changed("field: u8 }", "field: u16 }")));
     assert!(!loom.take(2, &changed("fn two(self)", "fn two(&self)")));
     assert_eq!(loom.names().count(), 0);

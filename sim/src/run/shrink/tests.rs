@@ -15,9 +15,9 @@ fn ddmin_leaves_only_what_is_needed() {
 
 /// A short run with a condition that is too strict, so that there is something to reduce: leases
 /// must end in true time although leaders crash all the time.
-fn a_case_that_fails() -> Case {
+fn a_case_that_fails() -> RunCase {
     let case = (1..1_000).map(|seed| {
-        let mut case = Case::draw(Scenario::Lite, seed);
+        let mut case = RunCase::draw(Scenario::Lite, seed);
         let plan = &mut case.plan;
         plan.lateness = true;
         plan.safety = 8 * SECOND;
@@ -30,7 +30,7 @@ fn a_case_that_fails() -> Case {
         case
     });
     let mut failing = case.filter(|case| {
-        let broken = case.run(Print::No).broken;
+        let broken = case.run(Verbosity::No).broken;
         broken.is_some_and(|broken| broken.law == "leases end in true time")
     });
     failing.next().expect("some seed fails")
@@ -46,18 +46,21 @@ fn a_run_that_fails_gets_smaller_and_fails_again_from_its_file() {
     let is_smaller = after.0 + after.1 < before.0 + before.1;
     assert!(is_smaller, "{before:?} to {after:?}");
     let text = small.case.to_toml("test");
-    let again = Case::from_toml(&text).expect("the file can be read");
-    let broken = again.run(Print::No).broken.expect("it fails again");
+    let again = RunCase::from_toml(&text).expect("the file can be read");
+    let broken = again.run(Verbosity::No).broken.expect("it fails again");
     assert_eq!(Some(broken.law), again.law);
     assert_eq!(broken.at, small.broken.at);
 }
 
 #[test]
 fn an_item_more_or_less_moves_no_draw_of_the_others() {
-    let (calm, mut mended) = (Case::draw(Scenario::Calm, 3), Case::draw(Scenario::Calm, 3));
+    let (calm, mut mended) = (
+        RunCase::draw(Scenario::Calm, 3),
+        RunCase::draw(Scenario::Calm, 3),
+    );
     let (at, trouble) = (SECOND, Fault::Mend);
     mended.plan.faults.push(PlannedFault { at, trouble });
-    let [calm, mended] = [calm, mended].map(|case| case.run(Print::No).outcome);
+    let [calm, mended] = [calm, mended].map(|case| case.run(Verbosity::No).outcome);
     let (calm, mended) = (calm.expect("no panic"), mended.expect("no panic"));
     assert_eq!((calm.acked, calm.events + 1), (mended.acked, mended.events));
     assert_eq!(calm.marks, mended.marks);

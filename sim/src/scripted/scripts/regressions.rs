@@ -1,12 +1,12 @@
 //! Scripts against bugs: each shows a situation that is easy to get wrong, and the correct
 //! behaviour. The head of a page describes the bug. The transcript changes if the code has it.
 
-use super::{Page, forgetful, growing, narrow, page};
-use crate::hardware::disk::Fate;
-use crate::scripted::Stage;
+use super::{Script, forgetful, growing, narrow, page};
+use crate::hardware::disk::CrashMode;
+use crate::scripted::ScriptedCluster;
 
 /// All pages about bugs, in the order of their numbers.
-pub(super) const PAGES: &[Page] = &[
+pub(super) const PAGES: &[Script] = &[
     page("0012-a-guess-is-no-word", 3, a_guess_is_no_word),
     page("0013-read-what-is-applied", 3, read_what_is_applied),
     page("0014-late-accept", 5, late_accept),
@@ -42,7 +42,7 @@ pub(super) const PAGES: &[Page] = &[
     forgetful(page("0033-kept-for-a-learner", 3, kept_for_a_learner)),
 ];
 
-fn a_guess_is_no_word(s: &mut Stage) {
+fn a_guess_is_no_word(s: &mut ScriptedCluster) {
     s.elect();
     s.acquire("ann", 1, 5_000, 0);
     s.say(
@@ -50,17 +50,17 @@ fn a_guess_is_no_word(s: &mut Stage) {
          The bug: the leader guessed that accepts were lost, sent them again from the first slot\n\
          on, and took its own guess for a report of 3 that its disk had lost all: 3 was never counted again.",
     );
-    s.crash(3, Fate::Kept);
+    s.crash(3, CrashMode::Kept);
     s.power_on(3);
     s.say("No server asks it for anything, so it sends nothing, and after a while 1 sends again.");
     s.pass(200);
     s.say("It reported that it has all. Without 2, bob gets his lock by the votes of 1 and 3.");
-    s.crash(2, Fate::Kept);
+    s.crash(2, CrashMode::Kept);
     s.lock("bobs/lock".to_owned());
     s.acquire("bob", 1, 5_000, 0);
 }
 
-fn read_what_is_applied(s: &mut Stage) {
+fn read_what_is_applied(s: &mut ScriptedCluster) {
     s.elect();
     s.acquire("ann", 1, 5_000, 0);
     s.pass(50);
@@ -72,7 +72,7 @@ fn read_what_is_applied(s: &mut Stage) {
     s.read("bob", 3);
 }
 
-fn late_accept(s: &mut Stage) {
+fn late_accept(s: &mut ScriptedCluster) {
     s.elect();
     s.say(
         "Late accept. Server 1 proposes ann's command for slot 2 and is disconnected; its messages are delayed.\n\
@@ -94,7 +94,7 @@ fn late_accept(s: &mut Stage) {
     s.read("bob", 3);
 }
 
-fn slow_then_fast(s: &mut Stage) {
+fn slow_then_fast(s: &mut ScriptedCluster) {
     s.elect();
     s.say(
         "Slow, then fast. The leader's clock runs at half speed for three seconds, and from ann's grant on at double.\n\
@@ -120,7 +120,7 @@ fn slow_then_fast(s: &mut Stage) {
     s.pass(2_100);
 }
 
-fn black_hole(s: &mut Stage) {
+fn black_hole(s: &mut ScriptedCluster) {
     s.elect();
     s.say(
         "Black hole. Pings of server 1 arrive, its accepts vanish: it seems alive, so no other server becomes a candidate.\n\
@@ -142,13 +142,13 @@ fn black_hole(s: &mut Stage) {
     s.pass(100);
 }
 
-fn read_what_is_settled(s: &mut Stage) {
+fn read_what_is_settled(s: &mut ScriptedCluster) {
     s.elect();
     for other in 3..=5 {
         s.lose(1, other, "accept ");
     }
     s.acquire("ann", 1, 60_000, 0);
-    s.crash(1, Fate::Kept);
+    s.crash(1, CrashMode::Kept);
     s.mend();
     s.isolate(2);
     s.elect();
@@ -181,14 +181,14 @@ fn read_what_is_settled(s: &mut Stage) {
     s.pass(30);
 }
 
-fn slow_disks(s: &mut Stage) {
+fn slow_disks(s: &mut ScriptedCluster) {
     s.elect();
     s.say(
         "Slow disks. Server 1 dies, and on the remaining disks a promise takes 0.6 s.\n\
          The bug: an attempt was given up after 0.45 s, however long the disks took, so no server was ever\n\
          elected. An attempt waits for its own promise, and then twice as long as that took.",
     );
-    s.crash(1, Fate::Kept);
+    s.crash(1, CrashMode::Kept);
     s.lose(3, 2, "would you");
     s.slow_disk(2);
     s.slow_disk(3);
@@ -206,15 +206,15 @@ fn slow_disks(s: &mut Stage) {
          The bug: 3 would wait for a candidate for as long as its last promise took, twice. It waits T_e.",
     );
     s.mend();
-    s.crash(2, Fate::Kept);
+    s.crash(2, CrashMode::Kept);
     s.lose(3, 1, "promise");
     s.pass(160);
-    s.crash(1, Fate::Kept);
+    s.crash(1, CrashMode::Kept);
     s.power_on(2);
     s.pass(135);
 }
 
-fn promised_in_vain(s: &mut Stage) {
+fn promised_in_vain(s: &mut ScriptedCluster) {
     s.elect();
     s.say(
         "Promised in vain. For a moment 1 is disconnected. Server 3 becomes a candidate, and its prepare is lost.\n\
@@ -236,7 +236,7 @@ fn promised_in_vain(s: &mut Stage) {
     s.pass(600);
 }
 
-fn full_of_open_slots(s: &mut Stage) {
+fn full_of_open_slots(s: &mut ScriptedCluster) {
     s.elect();
     s.pass(100);
     s.say(
@@ -248,21 +248,21 @@ fn full_of_open_slots(s: &mut Stage) {
     for (from, to) in [(1, 2), (1, 3), (2, 1), (2, 3), (3, 1), (3, 2)] {
         s.lose(from, to, "accepted");
     }
-    s.crash(1, Fate::Kept);
+    s.crash(1, CrashMode::Kept);
     s.pass(150);
     s.power_on(1);
     s.skip(100);
-    s.crash(2, Fate::Kept);
+    s.crash(2, CrashMode::Kept);
     s.pass(120);
     s.power_on(2);
     s.skip(100);
     s.say("The third one is heard again, with three open slots. The first undecided one is always taken, and what is held takes no more room.");
-    s.crash(1, Fate::Kept);
+    s.crash(1, CrashMode::Kept);
     s.mend();
     s.pass(400);
 }
 
-fn heard_again(s: &mut Stage) {
+fn heard_again(s: &mut ScriptedCluster) {
     s.elect();
     s.say(
         "Heard again. The link between 1 and 3 is cut, and 2 tells 3 that 1 leads. Bob's command is lost on its way to 1.\n\
@@ -279,7 +279,7 @@ fn heard_again(s: &mut Stage) {
     s.pass(100);
 }
 
-fn one_slow_voter(s: &mut Stage) {
+fn one_slow_voter(s: &mut ScriptedCluster) {
     s.elect();
     s.say(
         "One slow voter. The clock of 2 runs at half speed, and 2 answers pings before 3 does.\n\
@@ -293,7 +293,7 @@ fn one_slow_voter(s: &mut Stage) {
     s.pass(2_200);
 }
 
-fn a_copy_waits_once(s: &mut Stage) {
+fn a_copy_waits_once(s: &mut ScriptedCluster) {
     s.elect();
     s.pass(100);
     s.say(
@@ -312,7 +312,7 @@ fn a_copy_waits_once(s: &mut Stage) {
     s.pass(200);
 }
 
-fn whose_clock_is_wrong(s: &mut Stage) {
+fn whose_clock_is_wrong(s: &mut ScriptedCluster) {
     s.elect();
     s.pass(9_900);
     s.say(
@@ -334,7 +334,7 @@ fn whose_clock_is_wrong(s: &mut Stage) {
     s.pass(7_500);
 }
 
-fn written_alone(s: &mut Stage) {
+fn written_alone(s: &mut ScriptedCluster) {
     s.elect();
     s.pass(2_000);
     s.say(
@@ -349,8 +349,8 @@ fn written_alone(s: &mut Stage) {
         s.pass(5);
     }
     s.say("Servers 2 and 3 restart, and know no later time than the log's. Server 2 leads, and bob gets a lease of 1 s.");
-    s.crash(2, Fate::Kept);
-    s.crash(3, Fate::Kept);
+    s.crash(2, CrashMode::Kept);
+    s.crash(3, CrashMode::Kept);
     s.power_on(2);
     s.power_on(3);
     s.elect();
@@ -358,7 +358,7 @@ fn written_alone(s: &mut Stage) {
     s.acquire("bob", 2, 1_000, 0);
     s.say("A power cut, after which 3 stays away. Server 2 began at slot 2, so what 1 wrote from there on is void, and its time with it.");
     for server in 1..=3 {
-        s.crash(server, Fate::Kept);
+        s.crash(server, CrashMode::Kept);
     }
     s.mend();
     s.power_on(1);
@@ -368,14 +368,14 @@ fn written_alone(s: &mut Stage) {
     s.acquire("carol", 1, 5_000, 0);
 }
 
-fn newcomer_without_the_past(s: &mut Stage) {
+fn newcomer_without_the_past(s: &mut ScriptedCluster) {
     s.elect();
     for number in 1..=300 {
         s.lock(format!("work/{number}"));
         s.acquire("ann", 1, 60_000, 0);
         s.pass(1);
     }
-    s.crash(1, Fate::Kept);
+    s.crash(1, CrashMode::Kept);
     s.power_on(1);
     s.elect();
     s.say(
@@ -395,7 +395,7 @@ fn newcomer_without_the_past(s: &mut Stage) {
     s.pass(120);
 }
 
-fn wish_taken_back(s: &mut Stage) {
+fn wish_taken_back(s: &mut ScriptedCluster) {
     s.elect();
     s.say(
         "Wish taken back. Server 2 is added, and removed by the operator before it has sent anything.\n\
@@ -415,7 +415,7 @@ fn wish_taken_back(s: &mut Stage) {
     s.pass(100);
 }
 
-fn all_drain(s: &mut Stage) {
+fn all_drain(s: &mut ScriptedCluster) {
     s.elect();
     s.say(
         "All drain. Servers 1 and 2 are draining: they transfer the lead, and serve no clients.\n\
@@ -427,14 +427,14 @@ fn all_drain(s: &mut Stage) {
     s.skip(700);
     s.acquire("ann", 1, 5_000, 0);
     s.say("Then 3 dies. Service outranks the drain, or all grants would end.");
-    s.crash(3, Fate::Kept);
+    s.crash(3, CrashMode::Kept);
     s.skip(1_000);
     s.acquire("ann", 2, 5_000, 0);
 }
 
-fn too_late(s: &mut Stage) {
+fn too_late(s: &mut ScriptedCluster) {
     s.elect();
-    s.crash(5, Fate::Kept);
+    s.crash(5, CrashMode::Kept);
     s.lose(1, 5, "accept");
     s.power_on(5);
     s.pass(100);
@@ -443,7 +443,7 @@ fn too_late(s: &mut Stage) {
          The bug: meanwhile another leader begins and decides. What a voter then reports to 2 as decided,\n\
          behind a hole, counted as void, since that leader had begun below it: 2 proposed something else there.",
     );
-    s.crash(1, Fate::Kept);
+    s.crash(1, CrashMode::Kept);
     s.lose(2, 3, "prepare");
     s.lose(2, 5, "prepare");
     s.pass(125);
@@ -458,7 +458,7 @@ fn too_late(s: &mut Stage) {
     s.skip(40);
     s.pass(45);
     s.say("Server 5 restarts, and hears only 2. It knows what is decided for slot 2, and not that slot 1 is decided too: a hole.");
-    s.crash(5, Fate::Kept);
+    s.crash(5, CrashMode::Kept);
     s.mend();
     for other in [1, 3, 4] {
         for late in [2, 5] {
@@ -472,7 +472,7 @@ fn too_late(s: &mut Stage) {
     s.let_go(4, 2);
 }
 
-fn promised_and_started_again(s: &mut Stage) {
+fn promised_and_started_again(s: &mut ScriptedCluster) {
     s.elect();
     s.acquire("ann", 1, 5_000, 0);
     s.pass(4_500);
@@ -481,10 +481,10 @@ fn promised_and_started_again(s: &mut Stage) {
          2 stands, and the promise of 3 is lost. The bug: 3 starts again, and says that it may have followed\n\
          the candidate that it promised, which is 2 itself. So 2 used the time in the log of 3: all 4.5 s were counted again.",
     );
-    s.crash(1, Fate::Kept);
+    s.crash(1, CrashMode::Kept);
     s.lose(3, 2, "promise");
     s.pass(215);
-    s.crash(3, Fate::Kept);
+    s.crash(3, CrashMode::Kept);
     s.mend();
     s.power_on(3);
     s.elect();
@@ -492,14 +492,14 @@ fn promised_and_started_again(s: &mut Stage) {
     s.pass(1_000);
 }
 
-fn not_on_the_disk_yet(s: &mut Stage) {
+fn not_on_the_disk_yet(s: &mut ScriptedCluster) {
     s.elect();
     for number in 1..=300 {
         s.lock(format!("work/{number}"));
         s.acquire("ann", 1, 60_000, 0);
         s.pass(1);
     }
-    s.crash(1, Fate::Kept);
+    s.crash(1, CrashMode::Kept);
     s.power_on(1);
     s.elect();
     s.say(
@@ -520,7 +520,7 @@ fn not_on_the_disk_yet(s: &mut Stage) {
     s.pass(120);
 }
 
-fn soon_said_again(s: &mut Stage) {
+fn soon_said_again(s: &mut ScriptedCluster) {
     s.elect();
     s.say(
         "Soon said again. What server 2 forwards is lost, though its pings pass: the pauses between its tries grow.\n\
@@ -536,11 +536,11 @@ fn soon_said_again(s: &mut Stage) {
     s.pass(2_000);
 }
 
-fn kept_for_a_learner(s: &mut Stage) {
+fn kept_for_a_learner(s: &mut ScriptedCluster) {
     s.elect();
-    s.crash(3, Fate::Kept);
+    s.crash(3, CrashMode::Kept);
     let mut numbers = 1..;
-    let mut take = |s: &mut Stage, count| {
+    let mut take = |s: &mut ScriptedCluster, count| {
         for number in numbers.by_ref().take(count) {
             s.lock(format!("work/{number}"));
             s.acquire("ann", 1, 60_000, 0);

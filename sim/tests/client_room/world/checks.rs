@@ -5,7 +5,7 @@ use super::{MS, World};
 use bytes::Bytes;
 use std::collections::BTreeSet;
 use tenure_core::base::ids::{Fence, ZoneId};
-use tenure_core::config::Reach;
+use tenure_core::config::PermittedLocks;
 use tenure_core::machine::Machine;
 use tenure_core::protocol::key::Key;
 use tenure_core::query::{ItemQuery, Paging, inspect, items, verify};
@@ -67,7 +67,7 @@ impl World {
             state: None,
             paging: Paging::default(),
         };
-        let rows = items(machine, (ZONE, &all), &Reach::ALL, machine.stamp()).rows;
+        let rows = items(machine, (ZONE, &all), &PermittedLocks::ALL, machine.stamp()).rows;
         assert!(
             (1..all.paging.limit).contains(&rows.len()),
             "one page has all items"

@@ -9,7 +9,7 @@ use tenure_core::config::Principal;
 use tenure_core::node::input::Input;
 use tenure_core::wire::client::ServerConnection;
 
-pub(super) struct Line {
+pub(super) struct SimConnection {
     pub(super) server: usize,
     number: u64,
     /// The connection loses all bytes until then.
@@ -36,7 +36,7 @@ impl World {
             return self.user(at, ToClient::Down { link });
         }
         let number = self.next;
-        let line = Line {
+        let line = SimConnection {
             server,
             number,
             dead: 0,

@@ -1,11 +1,11 @@
 //! `config` and `zone`: the configuration that all servers share.
 
-use crate::args::{ConfigCommand, Edit, Service, ViewArgs, ZoneSet};
+use crate::args::{ConfigCommand, ConfigEditArgs, ServiceArgs, ViewArgs, ZoneArgs};
 use crate::commands::acquire::user_name;
-use crate::connect::http::{self, Ask, escaped};
+use crate::connect::http::{self, HttpRequest, escaped};
 use crate::output::exit::Exit;
 use crate::output::json::text;
-use crate::output::print::{self, Output, age, joined, list, word};
+use crate::output::print::{self, OutputFormat, age, joined, list, word};
 use crate::output::table::TablePrinter;
 use serde_json::Value;
 use tenure_core::base::values::may_be_secret;
@@ -26,19 +26,19 @@ pub(crate) async fn read(
 ) -> Result<(), Exit> {
     let part = http::read_config(&view.service, path).await?;
     match view.output {
-        Output::Json => print::line(part),
-        Output::Table => table(&part),
+        OutputFormat::Json => print::line(part),
+        OutputFormat::Table => table(&part),
     }
 }
 
-pub(crate) async fn zone(zone: &ZoneSet) -> Result<(), Exit> {
+pub(crate) async fn zone(zone: &ZoneArgs) -> Result<(), Exit> {
     let (name, view) = (zone.name.as_str(), &zone.view);
     match (name, &*zone.settings) {
         ("ls" | "list", []) => {
             let config = http::read_config(&view.service, "/v1/config").await?;
             match view.output {
-                Output::Json => print::lines(list(&config["zones"])),
-                Output::Table => show_zones(&config),
+                OutputFormat::Json => print::lines(list(&config["zones"])),
+                OutputFormat::Table => show_zones(&config),
             }
         }
         ("rm" | "remove" | "delete", [other]) if !other.contains('=') => Err(Exit::usage(
@@ -51,15 +51,19 @@ pub(crate) async fn zone(zone: &ZoneSet) -> Result<(), Exit> {
             let path = format!("/v1/zones/{}", escaped(name));
             let changed = ask("PUT", &path, pairs(settings)?, zone.expect, &view.service).await?;
             match view.output {
-                Output::Json => print::line(changed),
-                Output::Table => print_change(&changed),
+                OutputFormat::Json => print::line(changed),
+                OutputFormat::Table => print_change(&changed),
             }
         }
     }
 }
 
 /// Sends a change, and prints its number.
-pub(crate) async fn change(method: &'static str, path: &str, edit: &Edit) -> Result<(), Exit> {
+pub(crate) async fn change(
+    method: &'static str,
+    path: &str,
+    edit: &ConfigEditArgs,
+) -> Result<(), Exit> {
     let form = pairs(&edit.settings)?;
     print_change(&ask(method, path, form, edit.expect, &edit.service).await?)
 }
@@ -81,15 +85,15 @@ pub(crate) async fn ask(
     path: &str,
     mut form: Vec<(&str, &str)>,
     expect: Option<u64>,
-    service: &Service,
+    service: &ServiceArgs,
 ) -> Result<Value, Exit> {
     let by = user_name();
     form.push(("by", &by));
-    let ask = Ask {
+    let ask = HttpRequest {
         method,
         form: &form,
         expect,
-        ..Ask::get(path)
+        ..HttpRequest::get(path)
     };
     let answer = http::ask(service, &ask).await?;
     for warning in list(&answer["warnings"]) {

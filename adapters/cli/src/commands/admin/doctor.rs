@@ -7,9 +7,9 @@
 
 use crate::args::ViewArgs;
 use crate::output::exit::Exit;
-use crate::output::print::{Output, line, text};
+use crate::output::print::{OutputFormat, line, text};
 use crate::output::suggested_commands;
-use crate::output::table::{Tone, paint};
+use crate::output::table::{TextColor, paint};
 use clap::Args;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -28,7 +28,7 @@ const FREE_BYTES_MIN: u64 = 1 << 30;
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Exits with 0 if there is no problem, else with 1. Each problem comes with its cause and a fix.")]
-pub(crate) struct Doctor {
+pub(crate) struct DoctorArgs {
     /// Check this configuration file and all that it names, on the server's machine before its first start.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
@@ -110,14 +110,14 @@ fn slow_disk(group: &'static str, what: String) -> Check {
         .fix("check which other programs write to that disk (iostat -x 1); a local SSD takes less than 10 ms")
 }
 
-pub(crate) async fn doctor(doctor: &Doctor) -> Result<(), Exit> {
+pub(crate) async fn doctor(doctor: &DoctorArgs) -> Result<(), Exit> {
     let checks = match &doctor.config {
         Some(file) => preflight::checks(file).await,
         None => collect::checks(&doctor.view.service).await,
     };
     match doctor.view.output {
-        Output::Table => table(&checks)?,
-        Output::Json => line(document(&checks))?,
+        OutputFormat::Table => table(&checks)?,
+        OutputFormat::Json => line(document(&checks))?,
     }
     let count = |state| checks.iter().filter(|check| check.state == state).count();
     match (count(Severity::Wrong), count(Severity::Warning)) {
@@ -138,12 +138,12 @@ fn table(checks: &[Check]) -> Result<(), Exit> {
     for check in checks {
         if check.group != group {
             group = check.group;
-            line(paint(group, Tone::Head))?;
+            line(paint(group, TextColor::Head))?;
         }
         let (sign, tone) = match check.state {
-            Severity::Good => ("✓ ok", Tone::Good),
-            Severity::Warning => ("! warning", Tone::Warning),
-            Severity::Wrong => ("✗ wrong", Tone::Bad),
+            Severity::Good => ("✓ ok", TextColor::Good),
+            Severity::Warning => ("! warning", TextColor::Warning),
+            Severity::Wrong => ("✗ wrong", TextColor::Bad),
         };
         let sign = paint(&format!("{sign:<9}"), tone);
         line(format!("  {sign}  {}", text(&check.what)))?;

@@ -1,20 +1,20 @@
 //! `member`: lists, adds, changes and removes the servers of the cluster.
 
-use crate::args::{Edit, MemberCommand, One, Service, ViewArgs};
+use crate::args::{ConfigEditArgs, MemberArgs, MemberCommand, ServiceArgs, ViewArgs};
 use crate::commands::admin::config::{MEMBER, ask, change, member_row, pairs, print_change};
 use crate::connect::cluster_status::ClusterState;
 use crate::connect::credentials;
-use crate::connect::http::{self, Ask};
+use crate::connect::http::{self, HttpRequest};
 use crate::output::exit::{Code, Exit};
 use crate::output::json::text;
-use crate::output::print::{self, Output, list};
+use crate::output::print::{self, OutputFormat, list};
 use crate::output::table::TablePrinter;
-use join_command::{JoinLine, secure_invitation};
+use join_command::{JoinCommand, secure_invitation};
 use serde_json::Value;
 use std::time::Duration;
 use tenure_core::base::limits::DISK_PATIENCE;
 use tenure_core::base::time::HostTime;
-use tenure_core::base::values::{Invitation, Span};
+use tenure_core::base::values::{Invitation, ParsedDuration};
 use tenure_core::config::ChangeConflict;
 use tenure_rt::clock;
 use tenure_server::client::text_at;
@@ -87,11 +87,13 @@ pub(crate) async fn member(verb: &MemberCommand) -> Result<(), Exit> {
 }
 
 /// Recommends a new token key, because a removed server knew the old one.
-async fn recommend_rotation(gone: u64, service: &Service) {
+async fn recommend_rotation(gone: u64, service: &ServiceArgs) {
     let at = http::addresses(service).await.unwrap_or_default();
     for http in at {
         // Only servers with TLS have a certificate.
-        if let Ok((200, _)) = text_at(credentials::dialer(), &http, &Ask::get("/ca.crt")).await {
+        if let Ok((200, _)) =
+            text_at(credentials::dialer(), &http, &HttpRequest::get("/ca.crt")).await
+        {
             eprintln!(
                 "tenure: server {gone} knew the token key. Rotate the key if someone else could read its disk: see `tenure token-key --help`"
             );
@@ -102,7 +104,7 @@ async fn recommend_rotation(gone: u64, service: &Service) {
 
 /// Prints invitations. With TLS one is all that a new machine needs, so this prints the command that
 /// joins it.
-async fn invite(form: Vec<(&str, &str)>, count: u8, service: &Service) -> Result<(), Exit> {
+async fn invite(form: Vec<(&str, &str)>, count: u8, service: &ServiceArgs) -> Result<(), Exit> {
     warn_of_bare_ttl(&form);
     let addresses = http::addresses(service).await?;
     let at = [addresses.first().map_or("HOST:7600", String::as_str)];
@@ -112,12 +114,12 @@ async fn invite(form: Vec<(&str, &str)>, count: u8, service: &Service) -> Result
         let secret = text(&invited["secret"]);
         has_tls = secure_invitation(secret).is_some();
         match has_tls {
-            true => print::line(JoinLine::new(secret, &at, "").command)?,
+            true => print::line(JoinCommand::new(secret, &at, "").command)?,
             false => print::line(secret)?,
         }
     }
     if !has_tls {
-        let line = JoinLine::new("INVITATION", &at, "");
+        let line = JoinCommand::new("INVITATION", &at, "");
         eprintln!(
             "tenure: this cluster has no TLS. Start each new server with `{}`, with {}",
             line.command, line.placeholders
@@ -127,7 +129,7 @@ async fn invite(form: Vec<(&str, &str)>, count: u8, service: &Service) -> Result
 }
 
 /// Removes a member. If `members_min` prevents that, the error says what to do.
-async fn remove(id: u64, expect: Option<u64>, service: &Service) -> Result<Value, Exit> {
+async fn remove(id: u64, expect: Option<u64>, service: &ServiceArgs) -> Result<Value, Exit> {
     let path = format!("/v1/members/{id}");
     let removed = ask("DELETE", &path, Vec::new(), expect, service).await;
     let too_few = ChangeConflict::MembersMin.to_string();
@@ -149,18 +151,21 @@ async fn remove(id: u64, expect: Option<u64>, service: &Service) -> Result<Value
 /// Warns about a `ttl` without a unit, which counts milliseconds.
 fn warn_of_bare_ttl(form: &[(&str, &str)]) {
     let ttls = form.iter().filter(|(name, _)| *name == "ttl");
-    let spans = ttls.filter_map(|(_, ttl)| Span::parse(ttl).ok());
-    for ms in spans.filter(|span| !span.has_unit()).map(Span::ms) {
+    let spans = ttls.filter_map(|(_, ttl)| ParsedDuration::parse(ttl).ok());
+    for ms in spans
+        .filter(|span| !span.has_unit())
+        .map(ParsedDuration::ms)
+    {
         eprintln!("tenure: ttl={ms} has no unit: it means {ms}ms. For seconds, write ttl={ms}s");
     }
 }
 
-async fn on_one(one: &One, verb: &str, form: Vec<(&str, &str)>) -> Result<(), Exit> {
+async fn on_one(one: &MemberArgs, verb: &str, form: Vec<(&str, &str)>) -> Result<(), Exit> {
     let path = format!("/v1/members/{}{verb}", one.id);
     print_change(&ask("POST", &path, form, one.expect, &one.service).await?)
 }
 
-async fn transfer(to: Option<u64>, service: &Service) -> Result<(), Exit> {
+async fn transfer(to: Option<u64>, service: &ServiceArgs) -> Result<(), Exit> {
     let id = to.map(|id| id.to_string());
     let form: Vec<_> = id.iter().map(|id| ("to", id.as_str())).collect();
     // Without `to`, a second request could move the lead twice.
@@ -181,7 +186,7 @@ async fn transfer(to: Option<u64>, service: &Service) -> Result<(), Exit> {
 /// Waits until the server `to` leads, or if none is named, another one than `before`. `now` is the
 /// last known leader.
 async fn new_leader(
-    service: &Service,
+    service: &ServiceArgs,
     to: Option<u64>,
     before: Option<u64>,
     mut now: Option<u64>,
@@ -206,13 +211,13 @@ async fn new_leader(
 }
 
 /// Whether a server does not follow `leader`, as in an election.
-async fn may_change(service: &Service, leader: Option<u64>) -> bool {
+async fn may_change(service: &ServiceArgs, leader: Option<u64>) -> bool {
     let addresses = http::addresses(service).await.unwrap_or_default();
     let servers = ClusterState::ask(&addresses).await.unwrap_or_default();
     leader.is_none() || servers.up().any(|(_, status)| status.leader != leader)
 }
 
-async fn leader(service: &Service) -> Result<Option<u64>, Exit> {
+async fn leader(service: &ServiceArgs) -> Result<Option<u64>, Exit> {
     Ok(http::get(service, "/v1/cluster").await?["leader"].as_u64())
 }
 
@@ -230,7 +235,7 @@ fn stays(to: Option<u64>, now: Option<u64>) -> String {
 }
 
 /// Adds a server, and says how to start it.
-async fn add(path: &str, form: Vec<(&str, &str)>, edit: &Edit) -> Result<(), Exit> {
+async fn add(path: &str, form: Vec<(&str, &str)>, edit: &ConfigEditArgs) -> Result<(), Exit> {
     let added = ask("POST", path, form, edit.expect, &edit.service).await?;
     print_change(&added)?;
     let id = &added["id"];
@@ -246,7 +251,7 @@ async fn add(path: &str, form: Vec<(&str, &str)>, edit: &Edit) -> Result<(), Exi
 /// Prints each member with its state, and the leader.
 async fn ls(ViewArgs { service, output }: &ViewArgs) -> Result<(), Exit> {
     let members = http::read_config(service, "/v1/members").await?;
-    if *output == Output::Json {
+    if *output == OutputFormat::Json {
         return print::line(members);
     }
     let servers = ClusterState::ask(&http::addresses(service).await?).await?;

@@ -3,7 +3,7 @@
 use crate::args::{ViewArgs, duration, path};
 use crate::connect::http;
 use crate::output::exit::{Code, Exit};
-use crate::output::print::{Output, joined, line, lines};
+use crate::output::print::{OutputFormat, joined, line, lines};
 use clap::{Args, Subcommand};
 use rustix::fs::{MemfdFlags, memfd_create};
 use serde_json::json;
@@ -11,7 +11,7 @@ use std::fs::File;
 use std::io::{self, IsTerminal as _, Seek as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use tenure_server::backup::{Backup, SurvivorError, is_foreign, save_from};
+use tenure_server::backup::{Backup, OfflineBackupError, is_foreign, save_from};
 
 /// What an operator must keep beside a backup.
 const KEEP_THE_KEY: &str = "\
@@ -59,8 +59,8 @@ pub(crate) struct StatusArgs {
     #[arg(value_parser = path())]
     file: PathBuf,
     /// Print text, or JSON.
-    #[arg(short, long, value_enum, ignore_case = true, default_value_t = Output::Table)]
-    output: Output,
+    #[arg(short, long, value_enum, ignore_case = true, default_value_t = OutputFormat::Table)]
+    output: OutputFormat,
 }
 
 /// The arguments of `snapshot set-age`.
@@ -109,12 +109,12 @@ async fn fetch(args: &SaveArgs, to: &mut File) -> Result<io::Result<()>, Exit> {
             warn(warning);
             Ok(Ok(()))
         }
-        Err(SurvivorError::Io(error)) => Ok(Err(error)),
-        Err(error @ SurvivorError::Empty(_)) => Err(Exit::config(error)),
-        Err(error @ (SurvivorError::InUse(_) | SurvivorError::Denied(_))) => {
+        Err(OfflineBackupError::Io(error)) => Ok(Err(error)),
+        Err(error @ OfflineBackupError::Empty(_)) => Err(Exit::config(error)),
+        Err(error @ (OfflineBackupError::InUse(_) | OfflineBackupError::Denied(_))) => {
             Err(Exit::system(error))
         }
-        Err(error @ SurvivorError::Data(_)) => Err(Exit::new(Code::Stopped, error)),
+        Err(error @ OfflineBackupError::Data(_)) => Err(Exit::new(Code::Stopped, error)),
     }
 }
 
@@ -181,11 +181,11 @@ fn with_way_out(mut exit: Exit) -> Exit {
 }
 
 /// The lines that describe a backup. Warns of a date that would prevent its restore.
-fn report(backup: &Backup, output: Output) -> Vec<String> {
+fn report(backup: &Backup, output: OutputFormat) -> Vec<String> {
     warn(backup.clock_warning());
     let (cluster, index) = (backup.header().cluster, backup.header().id.slot);
     let (taken, fence, losses) = (backup.taken(), backup.highest_fence(), backup.losses());
-    if output == Output::Json {
+    if output == OutputFormat::Json {
         let mut shown = json!({
             "cluster": cluster.to_string(),
             "taken": taken,

@@ -1,7 +1,7 @@
 //! `tenure token-key`: creates the secret that the servers of a cluster share, and replaces it while
 //! they run.
 
-use crate::args::{Service, path};
+use crate::args::{ServiceArgs, path};
 use crate::connect::cluster_status::{ClusterState, ReportedStatus};
 use crate::connect::http;
 use crate::output::exit::Exit;
@@ -47,7 +47,7 @@ pub(crate) struct TokenKeyArgs {
     #[arg(long, requires = "step")]
     lose_locks: bool,
     #[command(flatten)]
-    service: Service,
+    service: ServiceArgs,
 }
 
 pub(crate) async fn token_key(words: &TokenKeyArgs) -> Result<(), Exit> {
@@ -101,7 +101,7 @@ const fn done(step: RotationStep, has_changed: bool) -> &'static str {
 }
 
 /// Checks that no client would lose a lock by this step. `name` is the ID of the keys in the file.
-async fn are_ready(step: RotationStep, name: &str, service: &Service) -> Result<(), Exit> {
+async fn are_ready(step: RotationStep, name: &str, service: &ServiceArgs) -> Result<(), Exit> {
     let refused = |why: String| {
         let risk = "--lose-locks skips this check, and clients may lose their locks";
         Exit::refused(format!("the key was not changed: {why}. {risk}"))

@@ -1,14 +1,14 @@
 //! `top`: the state of the servers, the deepest work queues, and the locks for which most clients
 //! wait, updated until the user quits.
 
-use crate::args::Service;
+use crate::args::ServiceArgs;
 use crate::connect::client::service;
 use crate::connect::cluster_status::ClusterState;
 use crate::connect::{credentials, http};
 use crate::output::exit::{Code, Exit};
 use crate::output::print::{self, list};
 use clap::Args;
-use render::{ClusterSample, LockRow, Picture};
+use render::{ClusterSample, LockRow, TopView};
 use screen::{Screen, UserAction};
 use std::io::{self, IsTerminal as _};
 use std::pin::pin;
@@ -35,18 +35,18 @@ const LINES: u16 = 24;
 #[command(
     after_help = "Keys: w, l and h sort by the number of waiting clients, the longest wait and the longest holder; q quits."
 )]
-pub(crate) struct Top {
+pub(crate) struct TopArgs {
     /// Print the table once, and exit. This is the default if the output is not a terminal.
     #[arg(long)]
     once: bool,
     #[command(flatten)]
-    service: Service,
+    service: ServiceArgs,
 }
 
-pub(crate) async fn top(top: &Top) -> Result<(), Exit> {
+pub(crate) async fn top(top: &TopArgs) -> Result<(), Exit> {
     let addresses = http::addresses(&top.service).await?;
     let until = clock::now().plus(top.service.patience());
-    let looker = Looker {
+    let looker = ClusterSampler {
         addresses: http::responsive_first(credentials::dialer(), &addresses, until).await,
         is_behind_balancer: None,
         may_read_servers: true,
@@ -60,10 +60,10 @@ pub(crate) async fn top(top: &Top) -> Result<(), Exit> {
     watched.map_err(Exit::about(Code::System, "the terminal"))
 }
 
-async fn once(mut looker: Looker) -> Result<(), Exit> {
+async fn once(mut looker: ClusterSampler) -> Result<(), Exit> {
     let size = io::stdout().is_terminal().then(screen::size);
     let (width, lines) = (size.map(|size| size.0), size.map_or(LINES, |size| size.1));
-    let mut picture = Picture::default();
+    let mut picture = TopView::default();
     picture.take(looker.look(lines).await);
     clock::sleep(RATE_OVER).await;
     picture.take(looker.look(lines).await);
@@ -74,10 +74,10 @@ async fn once(mut looker: Looker) -> Result<(), Exit> {
 }
 
 /// Updates the screen after news, a key, or a change of its size.
-async fn watch(looker: Looker) -> io::Result<()> {
+async fn watch(looker: ClusterSampler) -> io::Result<()> {
     let mut stop = StopSignals::listen()?;
     let mut screen = Screen::open()?;
-    let mut picture = Picture::default();
+    let mut picture = TopView::default();
     let mut looking = pin!(look_after(Duration::ZERO, looker));
     loop {
         let (width, height) = screen::size();
@@ -100,14 +100,17 @@ async fn watch(looker: Looker) -> io::Result<()> {
     }
 }
 
-async fn look_after(pause: Duration, mut looker: Looker) -> (Looker, Result<ClusterSample, Exit>) {
+async fn look_after(
+    pause: Duration,
+    mut looker: ClusterSampler,
+) -> (ClusterSampler, Result<ClusterSample, Exit>) {
     clock::sleep(pause).await;
     let seen = looker.look(screen::size().1).await;
     (looker, seen)
 }
 
 /// Reads the state from the servers.
-struct Looker {
+struct ClusterSampler {
     /// The HTTP addresses of the servers, the best informed first.
     addresses: Vec<String>,
     /// Whether the first address that answered is not a server's own. `None` before the first look.
@@ -119,7 +122,7 @@ struct Looker {
     client: Client,
 }
 
-impl Looker {
+impl ClusterSampler {
     /// Reads the state of the servers, and as many locks as fit on this many lines.
     async fn look(&mut self, lines: u16) -> Result<ClusterSample, Exit> {
         let servers = self.servers().await?;

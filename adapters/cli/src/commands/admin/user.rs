@@ -1,6 +1,6 @@
 //! `user`: manages users, their API keys and their permissions.
 
-use crate::args::{Service, ViewArgs, duration};
+use crate::args::{ServiceArgs, ViewArgs, duration};
 use crate::commands::admin::config::{ask, change_text, print_change, read};
 use crate::connect::http::{self, escaped};
 use crate::output::exit::{Code, Exit};
@@ -51,7 +51,7 @@ pub(crate) enum UserCommand {
         #[command(flatten)]
         key: NewKeyArgs,
         #[command(flatten)]
-        service: Service,
+        service: ServiceArgs,
     },
     /// Create another API key for a user, and print it.
     Key {
@@ -64,7 +64,7 @@ pub(crate) enum UserCommand {
         #[arg(long)]
         only: bool,
         #[command(flatten)]
-        service: Service,
+        service: ServiceArgs,
     },
     /// Remove a user with all API keys and permissions.
     Rm {
@@ -72,7 +72,7 @@ pub(crate) enum UserCommand {
         #[arg(value_name = "USER")]
         name: String,
         #[command(flatten)]
-        service: Service,
+        service: ServiceArgs,
     },
     /// Give a user a permission.
     Allow {
@@ -110,7 +110,7 @@ pub(crate) struct RightArgs {
     #[arg(value_name = "PERMISSION")]
     right: String,
     #[command(flatten)]
-    service: Service,
+    service: ServiceArgs,
 }
 
 pub(crate) async fn user(verb: &UserCommand) -> Result<(), Exit> {
@@ -169,7 +169,7 @@ fn address(name: &str) -> String {
 }
 
 /// The fields for a right and its zone. The right of an admin applies to all zones.
-fn given<'a>(right: &'a str, service: &'a Service) -> Vec<(&'static str, &'a str)> {
+fn given<'a>(right: &'a str, service: &'a ServiceArgs) -> Vec<(&'static str, &'a str)> {
     let is_admin = right.trim().eq_ignore_ascii_case("admin");
     let zone = (!is_admin).then_some(("zone", service.zone.as_str()));
     [("right", right)].into_iter().chain(zone).collect()
@@ -194,7 +194,7 @@ async fn change(
 async fn allow_more(
     name: &str,
     rights: impl Iterator<Item = &str>,
-    service: &Service,
+    service: &ServiceArgs,
 ) -> Result<(), Exit> {
     let path = format!("{}:allow", address(name));
     for right in rights {
@@ -232,7 +232,7 @@ async fn new_key(
     path: &str,
     mut form: Vec<(&str, &str)>,
     key: &NewKeyArgs,
-    service: &Service,
+    service: &ServiceArgs,
 ) -> Result<(), Exit> {
     let ttl = key.ttl.map(|ttl| format!("{}ms", ttl.as_millis()));
     form.extend(ttl.as_deref().map(|ttl| ("ttl", ttl)));

@@ -9,7 +9,7 @@
 use super::local_cluster::LocalCluster;
 use super::native_client::{self, NativeClient};
 use super::report::Samples;
-use super::{Bench, BenchResult, Speaks, no_service, results};
+use super::{BenchArgs, BenchResult, ClientProtocol, no_service, results};
 use crate::output::exit::Exit;
 use rustix::process::Signal;
 use std::io;
@@ -44,11 +44,11 @@ pub(super) struct CatchUpReport {
     samples: [Samples; STOP],
 }
 
-pub(super) async fn measure(bench: &Bench) -> Result<CatchUpReport, Exit> {
+pub(super) async fn measure(bench: &BenchArgs) -> Result<CatchUpReport, Exit> {
     let mut own = LocalCluster::start_for_faults(bench, "--catch-up").await?;
     let leader = own.leader().await?;
     let away = (leader + 1) % own.count();
-    let mut stay = own.endpoints(Speaks::Native);
+    let mut stay = own.endpoints(ClientProtocol::Native);
     stay.remove(away);
     let phase = Arc::new(AtomicUsize::new(0));
     let each = HELD / bench.clients;
@@ -78,7 +78,7 @@ async fn phases(
     seconds: Duration,
     phase: &AtomicUsize,
 ) -> Result<(u64, [Duration; STOP]), Exit> {
-    let endpoints = own.endpoints(Speaks::Native);
+    let endpoints = own.endpoints(ClientProtocol::Native);
     let applied = async |at: usize| {
         native_client::applied(endpoints[at])
             .await

@@ -3,36 +3,36 @@
 
 use super::local_cluster::LocalCluster;
 use super::paired_runs::{Comparison, take_turns};
-use super::{Bench, Servers, Speaks, etcd, redis};
+use super::{BenchArgs, BenchServers, ClientProtocol, etcd, redis};
 use crate::output::exit::Exit;
 use std::rc::Rc;
 
-pub(super) const fn is_asked_for(bench: &Bench) -> bool {
+pub(super) const fn is_asked_for(bench: &BenchArgs) -> bool {
     bench.against.is_some() || bench.against_http || bench.etcd.is_some() || bench.redis.is_some()
 }
 
-pub(super) async fn measure(bench: &Bench) -> Result<Comparison, Exit> {
-    let speaks = Speaks::of(bench);
-    let own: Rc<dyn Servers> = Rc::new(LocalCluster::start(bench).await?);
+pub(super) async fn measure(bench: &BenchArgs) -> Result<Comparison, Exit> {
+    let speaks = ClientProtocol::of(bench);
+    let own: Rc<dyn BenchServers> = Rc::new(LocalCluster::start(bench).await?);
     let mut sides = vec![("tenure", speaks, Rc::clone(&own))];
     if let Some(program) = &bench.etcd {
         let speaks = match speaks {
-            Speaks::Native => Speaks::EtcdGrpc,
-            _ => Speaks::EtcdGateway,
+            ClientProtocol::Native => ClientProtocol::EtcdGrpc,
+            _ => ClientProtocol::EtcdGateway,
         };
         let servers = etcd::start(bench, program, speaks).await?;
         sides.push(("etcd", speaks, Rc::new(servers)));
     }
     if let Some(program) = &bench.redis {
         let server = redis::start(bench, program).await?;
-        sides.push(("redis", Speaks::Redis, Rc::new(server)));
+        sides.push(("redis", ClientProtocol::Redis, Rc::new(server)));
     }
     if let Some(program) = &bench.against {
         let servers = LocalCluster::start_other(bench, program).await?;
         sides.push(("other", speaks, Rc::new(servers)));
     }
     if bench.against_http {
-        sides.push(("http", Speaks::Http, own));
+        sides.push(("http", ClientProtocol::Http, own));
     }
     let sides = sides
         .iter()

@@ -4,7 +4,7 @@
 use super::foreign_cluster::ForeignCluster;
 use super::grpc_client::{GrpcConnection, bytes_field, number_field, value_of};
 use super::http_client::{HttpConnection, text_of};
-use super::{Bench, Speaks};
+use super::{BenchArgs, ClientProtocol};
 use crate::output::exit::Exit;
 use std::io;
 use std::net::SocketAddr;
@@ -20,9 +20,9 @@ const NAME_LETTERS: usize = 12;
 const LEASE_SECONDS: u64 = 3600;
 
 pub(super) async fn start(
-    bench: &Bench,
+    bench: &BenchArgs,
     program: &Path,
-    speaks: Speaks,
+    speaks: ClientProtocol,
 ) -> Result<ForeignCluster, Exit> {
     let mut cluster = ForeignCluster::prepare(bench, "etcd", program, bench.servers)?;
     let all: Vec<String> = (0..bench.servers)

@@ -9,7 +9,7 @@
 
 use super::local_cluster::LocalCluster;
 use super::native_client::NativeClient;
-use super::{Bench, BenchResult, Speaks, no_service};
+use super::{BenchArgs, BenchResult, ClientProtocol, no_service};
 use crate::output::exit::Exit;
 use rustix::process::Signal;
 use std::time::Duration;
@@ -32,7 +32,7 @@ pub(super) struct FailoverReport {
     follower_stopped: Vec<Duration>,
 }
 
-pub(super) async fn measure(bench: &Bench, times: u16) -> Result<FailoverReport, Exit> {
+pub(super) async fn measure(bench: &BenchArgs, times: u16) -> Result<FailoverReport, Exit> {
     let mut own = LocalCluster::start_for_faults(bench, "--failover").await?;
     Ok(FailoverReport {
         servers: own.count(),
@@ -72,7 +72,7 @@ async fn all(
 async fn fail_leader(own: &mut LocalCluster, fault: Signal) -> Result<Duration, Exit> {
     let leader = own.leader().await?;
     let other = (leader + 1) % own.count();
-    let endpoint = own.endpoints(Speaks::Native)[other];
+    let endpoint = own.endpoints(ClientProtocol::Native)[other];
     let client = NativeClient::connect(endpoint, "bench/failover").await;
     let mut client = client.map_err(no_service)?;
     clock::sleep(SETTLE).await;
@@ -92,7 +92,7 @@ async fn fail_follower(own: &mut LocalCluster, fault: Signal) -> Result<Duration
     clock::sleep(SETTLE).await;
     let leader = own.leader().await?;
     let follower = usize::from(leader == 0);
-    let endpoint = own.endpoints(Speaks::Native)[leader];
+    let endpoint = own.endpoints(ClientProtocol::Native)[leader];
     let client = NativeClient::connect(endpoint, "bench/failover").await;
     let mut client = client.map_err(no_service)?;
     longest_cycle(&mut client).await?;

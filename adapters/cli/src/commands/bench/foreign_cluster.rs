@@ -2,8 +2,8 @@
 //! temporary folder.
 
 use super::local_cluster::{ChildGuard, PATIENCE, TempFolder, free_ports};
-use super::resource_usage::{Counters, ResourceUsage};
-use super::{Bench, BenchClient, Servers, Speaks, Target};
+use super::resource_usage::{ResourceUsage, ServerCounters};
+use super::{BenchArgs, BenchClient, BenchServers, ClientProtocol, Target};
 use crate::output::exit::{Code, Exit};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
@@ -29,7 +29,7 @@ pub(super) struct ForeignCluster {
 impl ForeignCluster {
     /// Finds a folder and ports for the servers. `product` is also the name of its option.
     pub(super) fn prepare(
-        bench: &Bench,
+        bench: &BenchArgs,
         product: &str,
         program: &Path,
         count: u16,
@@ -70,7 +70,7 @@ impl ForeignCluster {
     }
 
     /// Waits until each server grants a lock.
-    pub(super) async fn wait_until_serving(&mut self, speaks: Speaks) -> Result<(), Exit> {
+    pub(super) async fn wait_until_serving(&mut self, speaks: ClientProtocol) -> Result<(), Exit> {
         let (target, until) = (self.target(speaks), clock::now().plus(PATIENCE));
         for number in 0..self.count.into() {
             let key = format!("first/{number}");
@@ -109,8 +109,8 @@ impl ForeignCluster {
     }
 }
 
-impl Servers for ForeignCluster {
-    fn target(&self, speaks: Speaks) -> Target {
+impl BenchServers for ForeignCluster {
+    fn target(&self, speaks: ClientProtocol) -> Target {
         Target {
             speaks,
             endpoints: (0..self.count)
@@ -128,7 +128,7 @@ impl Servers for ForeignCluster {
     fn usage(&self) -> Result<ResourceUsage, Exit> {
         let mut total = ResourceUsage::default();
         for ChildGuard(child) in &self.processes {
-            total = total.plus(&ResourceUsage::of(child.id(), &Counters::default())?);
+            total = total.plus(&ResourceUsage::of(child.id(), &ServerCounters::default())?);
         }
         Ok(total)
     }

@@ -5,7 +5,7 @@
 use super::http_client::HttpConnection;
 use super::local_cluster::{LocalCluster, PATIENCE};
 use super::paired_runs::Comparison;
-use super::{Bench, Servers as _, Speaks, count, no_service, turn};
+use super::{BenchArgs, BenchServers as _, ClientProtocol, count, no_service, turn};
 use crate::output::exit::Exit;
 use std::io;
 use std::net::SocketAddr;
@@ -20,7 +20,7 @@ const LOOK: Duration = Duration::from_millis(20);
 /// The files and connections that the bench needs besides those of its clients and the crowd.
 const OWN_DESCRIPTORS: usize = 64;
 
-pub(super) async fn measure(bench: &Bench) -> Result<Comparison, Exit> {
+pub(super) async fn measure(bench: &BenchArgs) -> Result<Comparison, Exit> {
     let (waiters, listeners) = (bench.waiters, bench.listeners);
     let needed = waiters + listeners + bench.clients as usize + OWN_DESCRIPTORS;
     let allowed = open_file_limit::raise();
@@ -31,14 +31,14 @@ pub(super) async fn measure(bench: &Bench) -> Result<Comparison, Exit> {
         return Err(Exit::config(message));
     }
     let own = LocalCluster::start(bench).await?;
-    let at = own.endpoints(Speaks::Http)[0];
+    let at = own.endpoints(ClientProtocol::Http)[0];
     let mut holder = HttpConnection::connect(at).await.map_err(no_service)?;
     let take = request("POST", &format!("/v1/locks/{LOCK}?ttl=none"), at);
     holder.ask(&[&take]).await.map_err(no_service)?;
     let (mut rounds, mut first) = (Vec::new(), None);
     for round in 1..=bench.rounds {
         let turns = SIDES.map(|side| turn(bench, round, side));
-        let alone = count(bench, Speaks::of(bench), &own, &turns[0]).await?;
+        let alone = count(bench, ClientProtocol::of(bench), &own, &turns[0]).await?;
         let before = own.usage()?.rss_bytes;
         let wait = |number| format!("/v1/locks/{LOCK}?holder=waiter-{number}&wait=1h");
         let waiting = open(waiters, at, "POST", wait).await.map_err(no_service)?;
@@ -52,7 +52,7 @@ pub(super) async fn measure(bench: &Bench) -> Result<Comparison, Exit> {
             each(waiters, before, between),
             each(listeners, between, after),
         ));
-        let beside = count(bench, Speaks::of(bench), &own, &turns[1]).await?;
+        let beside = count(bench, ClientProtocol::of(bench), &own, &turns[1]).await?;
         drop((waiting, listening));
         all_wait(0, at).await?;
         rounds.push(vec![alone, beside]);

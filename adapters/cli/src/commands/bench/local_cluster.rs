@@ -1,10 +1,10 @@
 //! The servers that a bench starts: processes on loopback, with files in a temporary folder.
 
 use super::native_client::NativeClient;
-use super::resource_usage::{Counters, ResourceUsage};
+use super::resource_usage::{ResourceUsage, ServerCounters};
 use super::warm_up::WarmUp;
-use super::{Bench, Servers, Speaks, Target};
-use crate::commands::serve::dev_cluster::{DevServers, THIS_PROGRAM, make_shared_key};
+use super::{BenchArgs, BenchServers, ClientProtocol, Target};
+use crate::commands::serve::dev_cluster::{DevCluster, THIS_PROGRAM, make_shared_key};
 use crate::output::exit::{Code, Exit};
 use rustix::process::{Pid, Signal, kill_process};
 use std::cell::Cell;
@@ -26,7 +26,7 @@ pub(super) const PATIENCE: Duration = Duration::from_secs(20);
 pub(super) struct LocalCluster {
     pub(super) servers: Vec<ServerProcess>,
     program: PathBuf,
-    dev: DevServers,
+    dev: DevCluster,
     _folder: TempFolder,
     /// How clients connect to the servers.
     pub(super) dialer: Dialer,
@@ -50,16 +50,16 @@ pub(super) struct ChildGuard(pub(super) Child);
 pub(super) struct TempFolder(pub(super) PathBuf);
 
 impl LocalCluster {
-    pub(super) async fn start(bench: &Bench) -> Result<Self, Exit> {
+    pub(super) async fn start(bench: &BenchArgs) -> Result<Self, Exit> {
         Self::start_as(bench, "bench", THIS_PROGRAM.as_ref(), false).await
     }
 
-    pub(super) async fn start_with_tls(bench: &Bench) -> Result<Self, Exit> {
+    pub(super) async fn start_with_tls(bench: &BenchArgs) -> Result<Self, Exit> {
         Self::start_as(bench, "bench-tls", THIS_PROGRAM.as_ref(), true).await
     }
 
     /// Starts servers of another build of Tenure.
-    pub(super) async fn start_other(bench: &Bench, program: &Path) -> Result<Self, Exit> {
+    pub(super) async fn start_other(bench: &BenchArgs, program: &Path) -> Result<Self, Exit> {
         let started = Self::start_as(bench, "bench-other", program, false).await;
         started.map_err(|exit| {
             Exit::about(Code::Config, format!("--against {}", program.display()))(exit.message)
@@ -67,7 +67,7 @@ impl LocalCluster {
     }
 
     /// Starts servers for the measurement of `option`, in which one of them fails.
-    pub(super) async fn start_for_faults(bench: &Bench, option: &str) -> Result<Self, Exit> {
+    pub(super) async fn start_for_faults(bench: &BenchArgs, option: &str) -> Result<Self, Exit> {
         if bench.servers < 3 {
             let message = format!("{option} needs at least three servers");
             return Err(Exit::usage(message));
@@ -75,12 +75,17 @@ impl LocalCluster {
         Self::start(bench).await
     }
 
-    async fn start_as(bench: &Bench, name: &str, program: &Path, tls: bool) -> Result<Self, Exit> {
+    async fn start_as(
+        bench: &BenchArgs,
+        name: &str,
+        program: &Path,
+        tls: bool,
+    ) -> Result<Self, Exit> {
         let name = format!("tenure-{name}-{}", std::process::id());
         let folder = TempFolder(bench.data.join(name));
         make_shared_key(&folder.0)?;
         let no_ports = || Exit::system("no free ports on 127.0.0.1 between 20000 and 30000");
-        let dev = DevServers {
+        let dev = DevCluster {
             data: folder.0.clone(),
             port: free_ports(bench.servers).ok_or_else(no_ports)?,
             count: bench.servers,
@@ -105,7 +110,7 @@ impl LocalCluster {
             let knows = |line: &str| line == "leads" || line.starts_with("follows");
             server.hear(|line| knows(line).then_some(()))?;
         }
-        let at = own.endpoints(Speaks::Native)[0];
+        let at = own.endpoints(ClientProtocol::Native)[0];
         let by = (&own.dialer, &ApiKey::default());
         let silent = |error| Exit::new(Code::NoService, error);
         let first = NativeClient::connect_by(by, at, "bench/first").await;
@@ -119,11 +124,11 @@ impl LocalCluster {
     }
 
     /// The addresses of the servers for clients of this protocol.
-    pub(super) fn endpoints(&self, speaks: Speaks) -> Vec<SocketAddr> {
+    pub(super) fn endpoints(&self, speaks: ClientProtocol) -> Vec<SocketAddr> {
         let members = (1..=self.dev.count).map(|member| {
             let member = self.dev.settings(member).member;
             let address = match speaks {
-                Speaks::Native => member.client,
+                ClientProtocol::Native => member.client,
                 _ => member.http,
             };
             address.parse().expect("development servers have numbers")
@@ -163,8 +168,8 @@ impl LocalCluster {
     }
 }
 
-impl Servers for LocalCluster {
-    fn target(&self, speaks: Speaks) -> Target {
+impl BenchServers for LocalCluster {
+    fn target(&self, speaks: ClientProtocol) -> Target {
         Target {
             speaks,
             endpoints: self.endpoints(speaks),
@@ -195,7 +200,7 @@ impl Servers for LocalCluster {
 }
 
 impl ServerProcess {
-    fn start(program: &Path, dev: &DevServers, member: u16) -> io::Result<Self> {
+    fn start(program: &Path, dev: &DevCluster, member: u16) -> io::Result<Self> {
         let mut command = dev.command_of(program, member);
         // The progress line on the terminal is that of the bench.
         let mut child = command.env("TERM", "dumb").spawn()?;
@@ -245,11 +250,11 @@ impl ServerProcess {
         kill_process(Pid::from_child(&self.process.0), signal).map_err(Exit::system)
     }
 
-    fn counters(&self) -> Result<Counters, Exit> {
+    fn counters(&self) -> Result<ServerCounters, Exit> {
         if let Some(mut stdin) = self.process.0.stdin.as_ref() {
             stdin.write_all(b"counters\n")?;
         }
-        self.hear(Counters::parse)
+        self.hear(ServerCounters::parse)
     }
 
     fn usage(&self) -> Result<ResourceUsage, Exit> {

@@ -7,11 +7,11 @@ use std::net::SocketAddr;
 use tenure_core::base::ids::{RequestId, RequestSeq, SessionId};
 use tenure_core::base::time::HostTime;
 use tenure_core::base::token::ApiKey;
-use tenure_core::node::input::{Ask, Proof};
+use tenure_core::node::input::{ClientRequest, Proof};
 use tenure_core::protocol::answer::Answer;
-use tenure_core::protocol::command::{self, Life, Mode};
+use tenure_core::protocol::command::{self, Lifetime, Mode};
 use tenure_core::protocol::key::Key;
-use tenure_core::protocol::lock_set::Parts;
+use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::wire::client::{ClientConnection, ServerMessage};
 use tenure_rt::clock;
 use tenure_rt::net::{Dialer, Stream};
@@ -23,7 +23,7 @@ const WAIT_MS: u64 = 600_000;
 
 pub(super) struct NativeClient {
     conn: BenchConnection,
-    acquire: Ask,
+    acquire: ClientRequest,
     key: Key,
 }
 
@@ -47,7 +47,7 @@ impl NativeClient {
                 message => return Err(unexpected(&message)),
             }
         }
-        let open = Ask::OpenSession {
+        let open = ClientRequest::OpenSession {
             ttl_ms: SESSION_TTL_MS,
             identifier: bytes::Bytes::new(),
             threads: false,
@@ -75,7 +75,7 @@ impl NativeClient {
             message => return Err(unexpected(&message)),
         };
         let held = clock::now();
-        let release = Ask::release(Proof {
+        let release = ClientRequest::release(Proof {
             key: self.key.clone(),
             fence,
             session: self.conn.session,
@@ -132,12 +132,12 @@ impl BenchConnection {
     }
 
     /// Sends a request, in the session if there is one. Returns its last answer.
-    async fn ask(&mut self, ask: &Ask) -> io::Result<ServerMessage> {
-        let (mut id, mut client) = (RequestId::new(1), command::Client::None);
+    async fn ask(&mut self, ask: &ClientRequest) -> io::Result<ServerMessage> {
+        let (mut id, mut client) = (RequestId::new(1), command::RetryIdentity::None);
         if let Some(session) = self.session {
             self.seq += 1;
             id = RequestId::new(self.seq.into());
-            client = command::Client::Session {
+            client = command::RetryIdentity::Session {
                 id: session,
                 seq: RequestSeq::new(self.seq),
                 done_through: RequestSeq::new(self.seq - 1),
@@ -177,16 +177,16 @@ impl BenchConnection {
 /// The last log position that a server has applied, asked on a separate connection.
 pub(super) async fn applied(endpoint: SocketAddr) -> io::Result<u64> {
     let mut conn = BenchConnection::connect(&Dialer::PLAIN, endpoint).await?;
-    match conn.ask(&Ask::Servers).await? {
+    match conn.ask(&ClientRequest::Servers).await? {
         ServerMessage::Servers { applied, .. } => Ok(applied.get()),
         message => Err(unexpected(&message)),
     }
 }
 
-fn take(key: Key) -> Ask {
-    Ask::Acquire(command::Acquire {
+fn take(key: Key) -> ClientRequest {
+    ClientRequest::Acquire(command::Acquire {
         wait_ms: WAIT_MS,
-        ..command::Acquire::of(Parts::one(key, Mode::Exclusive), Life::Session)
+        ..command::Acquire::of(LockSet::one(key, Mode::Exclusive), Lifetime::Session)
     })
 }
 

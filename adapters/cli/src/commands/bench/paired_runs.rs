@@ -1,7 +1,7 @@
 //! Measures several sides in turn, so that other load on the machine affects all alike.
 
 use super::local_cluster::PATIENCE;
-use super::{Bench, BenchResult, Measurement, Servers, Speaks, count, turn};
+use super::{BenchArgs, BenchResult, BenchServers, ClientProtocol, Measurement, count, turn};
 use crate::output::exit::Exit;
 use crate::output::print::joined;
 use std::time::Duration;
@@ -22,8 +22,8 @@ pub(super) struct Comparison {
 
 /// Measures these sides. Each has a name, the protocol of its clients, and its servers.
 pub(super) async fn take_turns(
-    bench: &Bench,
-    sides: &[(&'static str, Speaks, &dyn Servers)],
+    bench: &BenchArgs,
+    sides: &[(&'static str, ClientProtocol, &dyn BenchServers)],
 ) -> Result<Comparison, Exit> {
     let mut rounds = Vec::new();
     for number in 1..=bench.rounds {

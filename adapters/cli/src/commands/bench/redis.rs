@@ -2,7 +2,7 @@
 //! `SET NX PX` with a token, and a script that deletes the key if it has that token.
 
 use super::foreign_cluster::ForeignCluster;
-use super::{Bench, Speaks};
+use super::{BenchArgs, ClientProtocol};
 use crate::output::exit::Exit;
 use bytes::BytesMut;
 use std::fmt::Write as _;
@@ -18,7 +18,7 @@ const RELEASE_SCRIPT: &str =
     "if redis.call('get',KEYS[1])==ARGV[1] then return redis.call('del',KEYS[1]) else return 0 end";
 const TTL_MS: &str = "60000";
 
-pub(super) async fn start(bench: &Bench, program: &Path) -> Result<ForeignCluster, Exit> {
+pub(super) async fn start(bench: &BenchArgs, program: &Path) -> Result<ForeignCluster, Exit> {
     let mut cluster = ForeignCluster::prepare(bench, "redis", program, 1)?;
     let address = cluster.client_address(0);
     let mut command = Command::new(program);
@@ -36,7 +36,7 @@ pub(super) async fn start(bench: &Bench, program: &Path) -> Result<ForeignCluste
         .arg("--dir")
         .arg(cluster.folder());
     cluster.spawn(&mut command)?;
-    cluster.wait_until_serving(Speaks::Redis).await?;
+    cluster.wait_until_serving(ClientProtocol::Redis).await?;
     Ok(cluster)
 }
 

@@ -8,14 +8,14 @@ const CLOCK_TICK: Duration = Duration::from_millis(10);
 
 /// What a server of Tenure reports about itself.
 #[derive(Debug, Default)]
-pub(super) struct Counters {
+pub(super) struct ServerCounters {
     syncs: u64,
     log_bytes: u64,
     /// Older programs do not report it.
     cpu: Option<Duration>,
 }
 
-impl Counters {
+impl ServerCounters {
     pub(super) fn parse(line: &str) -> Option<Self> {
         let line = line.strip_prefix("counters ")?;
         Some(Self {
@@ -45,7 +45,7 @@ pub(super) struct ResourceUsage {
 
 impl ResourceUsage {
     /// The usage of the process with this number. `counters` are those that it reports, if any.
-    pub(super) fn of(pid: u32, counters: &Counters) -> io::Result<Self> {
+    pub(super) fn of(pid: u32, counters: &ServerCounters) -> io::Result<Self> {
         let read = |file: &str| fs::read_to_string(format!("/proc/{pid}/{file}"));
         let cpu = match counters.cpu {
             Some(exact) => exact,
@@ -97,30 +97,30 @@ fn number_after(text: &str, name: &str) -> Option<u64> {
 
 #[cfg(test)]
 mod tests {
-    use super::{CLOCK_TICK, Counters, Duration, ResourceUsage};
+    use super::{CLOCK_TICK, Duration, ResourceUsage, ServerCounters};
     use rustix::time::{ClockId, clock_gettime};
 
-    fn cpu(counters: &Counters) -> Duration {
+    fn cpu(counters: &ServerCounters) -> Duration {
         let usage = ResourceUsage::of(std::process::id(), counters);
         usage.expect("the kernel knows this process").cpu
     }
 
     #[test]
     fn the_time_of_an_ended_thread_counts() {
-        let (before, work) = (cpu(&Counters::default()), 10 * CLOCK_TICK);
+        let (before, work) = (cpu(&ServerCounters::default()), 10 * CLOCK_TICK);
         let used = || Duration::try_from(clock_gettime(ClockId::ThreadCPUTime)).unwrap();
         let worker = std::thread::spawn(move || while used() < work {});
         worker.join().unwrap();
         // The kernel rounds both of its times down.
-        assert!(cpu(&Counters::default()) >= before + work - 2 * CLOCK_TICK);
+        assert!(cpu(&ServerCounters::default()) >= before + work - 2 * CLOCK_TICK);
     }
 
     #[test]
     fn a_server_may_report_its_exact_time() {
         let line = "counters syncs 2 bytes 8192 sync_us 300";
-        let older = Counters::parse(line).unwrap();
+        let older = ServerCounters::parse(line).unwrap();
         assert_eq!((older.syncs, older.log_bytes, older.cpu), (2, 8192, None));
-        let newer = Counters::parse(&format!("{line} cpu_ns 7")).unwrap();
+        let newer = ServerCounters::parse(&format!("{line} cpu_ns 7")).unwrap();
         assert_eq!(cpu(&newer), Duration::from_nanos(7));
     }
 }

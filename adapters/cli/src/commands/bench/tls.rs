@@ -3,16 +3,16 @@
 
 use super::local_cluster::LocalCluster;
 use super::paired_runs::{Comparison, take_turns};
-use super::{Bench, Measurement, Servers as _, Speaks, no_service};
+use super::{BenchArgs, BenchServers as _, ClientProtocol, Measurement, no_service};
 use crate::output::exit::Exit;
 
 /// How many handshakes are measured for each second that is counted.
 const HANDSHAKES_A_SECOND: f64 = 200.0;
 
-pub(super) async fn measure(bench: &Bench) -> Result<Comparison, Exit> {
+pub(super) async fn measure(bench: &BenchArgs) -> Result<Comparison, Exit> {
     let plain = LocalCluster::start(bench).await?;
     let own = LocalCluster::start_with_tls(bench).await?;
-    let speaks = Speaks::of(bench);
+    let speaks = ClientProtocol::of(bench);
     let turns = take_turns(bench, &[("no TLS", speaks, &plain), ("TLS", speaks, &own)]).await?;
     let [without, with] = [0, 1].map(|side| {
         let mut all: Vec<u64> = turns
@@ -43,7 +43,7 @@ fn cpu_ns(counted: &Measurement) -> u64 {
 
 async fn handshake_ns(own: &LocalCluster, seconds: f64) -> Result<u64, Exit> {
     let handshakes = (seconds * HANDSHAKES_A_SECOND).max(1.0) as u32;
-    let at = own.endpoints(Speaks::Native)[0];
+    let at = own.endpoints(ClientProtocol::Native)[0];
     let before = own.usage()?;
     for _ in 0..handshakes {
         drop(own.dialer.connect(at).await.map_err(no_service)?);

@@ -29,11 +29,11 @@ impl WarmUp {
 mod tests {
     use super::{HostTime, LONGEST, SEGMENT_BYTES, WarmUp};
     use tenure_core::base::ids::SegmentNo;
-    use tenure_core::wal::Sizes;
+    use tenure_core::wal::SegmentSizes;
 
     #[test]
     fn it_lasts_until_the_segments_have_their_full_size() {
-        let sizes = (1..).map(|number| Sizes::default().of(SegmentNo::new(number)));
+        let sizes = (1..).map(|number| SegmentSizes::default().of(SegmentNo::new(number)));
         let smaller: u64 = sizes.take_while(|size| *size < SEGMENT_BYTES).sum();
         let warm_up = WarmUp::default();
         assert!(!warm_up.is_over(HostTime::ZERO, smaller));

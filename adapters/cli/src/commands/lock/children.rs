@@ -43,12 +43,12 @@ pub(super) enum ChildEvent {
 }
 
 /// Reaps the children of this process.
-pub(super) struct Children {
+pub(super) struct ChildReaper {
     sigchld: Signals,
     is_sigchld_blocked: bool,
 }
 
-impl Children {
+impl ChildReaper {
     /// Call this before a child ends: a process that ignores SIGCHLD gets no exit status.
     pub(super) fn watch() -> io::Result<Self> {
         Ok(Self {

@@ -6,7 +6,7 @@ use rustix::termios::{tcgetpgrp, tcsetpgrp};
 use std::fs::File;
 
 /// The supervisor's view of the shell's job.
-pub(super) struct Job {
+pub(super) struct ShellJob {
     wrapper: Process,
     /// Whether the supervisor has suspended the wrapper, and must continue it.
     has_suspended_wrapper: bool,
@@ -14,7 +14,7 @@ pub(super) struct Job {
     foreground: Option<Pid>,
 }
 
-impl Job {
+impl ShellJob {
     pub(super) const fn new(wrapper: Process) -> Self {
         Self {
             wrapper,

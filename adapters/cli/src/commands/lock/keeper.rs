@@ -22,7 +22,9 @@ use std::convert::Infallible;
 use std::future::pending;
 use std::io;
 use std::time::Duration;
-use tenure_client::{Client, Error, Explained, Guard, LockRequest, News, SessionOptions, codes};
+use tenure_client::{
+    Client, Error, Explained, GrantEvent, Guard, LockRequest, SessionOptions, codes,
+};
 use tenure_core::base::limits::WAIT_MS_MAX;
 use tenure_core::base::time::HostTime;
 use tenure_rt::{clock, lease_clock, select};
@@ -115,7 +117,7 @@ async fn hold_lock(
     if result.is_err() && !command.is_revoked() {
         return result.map(drop);
     }
-    let is_revoked = matches!(guard.news(), News::Revoked { .. });
+    let is_revoked = matches!(guard.news(), GrantEvent::Revoked { .. });
     let rest = match is_revoked || matches!(result, Ok(CommandResult::Postponed)) {
         true => Duration::ZERO,
         false => keep_until.since(clock::now()),
@@ -246,7 +248,7 @@ impl<'a> GuardedCommand<'a> {
 
     /// Whether the lock ends because an operator revoked it, and not because no server answers.
     pub(super) fn is_revoked(&self) -> bool {
-        matches!(self.guard.news(), News::Revoked { until, last } if until == last)
+        matches!(self.guard.news(), GrantEvent::Revoked { until, last } if until == last)
     }
 
     /// Waits until all processes of the command have ended. Ends them and fails if the lock is lost,
@@ -260,19 +262,19 @@ impl<'a> GuardedCommand<'a> {
             select! { biased;
                 result = self.supervisor.finished() => return Ok(result),
                 news = self.guard.changed() => match news {
-                    News::Until(known) => {
+                    GrantEvent::Until(known) => {
                         until = known;
                         self.warn_of_other_user();
                     }
-                    News::Revoked { until: known, last } => {
+                    GrantEvent::Revoked { until: known, last } => {
                         until = Some(known);
                         if !std::mem::replace(&mut has_announced_revocation, true) {
                             let left = last.since(lease_clock::now()).as_secs();
                             eprintln!("tenure: an operator revoked the lock: it ends in {left} s");
                         }
                     }
-                    News::Jeopardy => eprintln!("tenure: no server answers; the lock may be lost"),
-                    News::Lost(loss) => return Err(self.kill(format!("the lock was lost: {loss}")).await),
+                    GrantEvent::Jeopardy => eprintln!("tenure: no server answers; the lock may be lost"),
+                    GrantEvent::Lost(loss) => return Err(self.kill(format!("the lock was lost: {loss}")).await),
                 },
                 () = lease_clock::sleep_until(terminate_at) => {
                     let late = lease_clock::now().since(terminate_at);

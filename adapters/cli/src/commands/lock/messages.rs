@@ -10,7 +10,7 @@ use std::time::Duration;
 #[derive(Debug, Deserialize, Serialize)]
 pub(super) enum FromWrapper {
     /// The first message.
-    Setup(Setup),
+    Setup(SupervisorSetup),
     /// The wrapper received this signal.
     Signal(i32),
     /// The answer to [`ToWrapper::Flush`].
@@ -23,7 +23,7 @@ pub(super) enum ToWrapper {
     /// Asks the wrapper to report the signals that are on their way to it, and then this number.
     Flush(u64),
     /// The last message.
-    Finished(Outcome),
+    Finished(RunOutcome),
 }
 
 /// From the keeper to the supervisor.
@@ -47,7 +47,7 @@ pub(super) enum ToKeeper {
 
 /// What the supervisor needs to know of the wrapper and its arguments.
 #[derive(Debug, Deserialize, Serialize)]
-pub(super) struct Setup {
+pub(super) struct SupervisorSetup {
     pub(super) wrapper: Process,
     pub(super) stop_timeout: Option<Duration>,
     pub(super) leave_running: bool,
@@ -67,7 +67,7 @@ pub(super) struct CommandStart {
 
 /// How far the command came, which decides the wrapper's exit status.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
-pub(super) enum Outcome {
+pub(super) enum RunOutcome {
     /// The wrapper was suspended while it waited. It asks for the lock again when it continues.
     Postponed,
     /// The wait ended without the lock.
@@ -89,6 +89,6 @@ pub(super) enum CommandResult {
     Failed(Option<u8>),
     /// It did not start, or failed after a stop signal.
     Cancelled,
-    /// See [`Outcome::Postponed`].
+    /// See [`RunOutcome::Postponed`].
     Postponed,
 }

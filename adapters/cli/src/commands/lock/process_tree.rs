@@ -39,19 +39,19 @@ impl fmt::Display for Process {
 impl Process {
     /// This process.
     pub(super) fn current() -> io::Result<Self> {
-        let process = Stat::read("self").and_then(|stat| Self::new(stat, namespace_depth()));
+        let process = ProcStat::read("self").and_then(|stat| Self::new(stat, namespace_depth()));
         process.ok_or_else(|| io::Error::other("/proc does not show this process: mount /proc"))
     }
 
     /// The child of this process with this number.
     pub(super) fn child(pid: Pid) -> Option<Self> {
         match namespace_depth() {
-            0 => Self::new(Stat::read(pid)?, 0),
+            0 => Self::new(ProcStat::read(pid)?, 0),
             _ => descendants().into_iter().find(|it| it.has_pid(pid)),
         }
     }
 
-    fn new(stat: Stat, depth: usize) -> Option<Self> {
+    fn new(stat: ProcStat, depth: usize) -> Option<Self> {
         let pid = match depth {
             0 => stat.entry,
             _ => status_number(stat.entry, "NSpid", depth)?,
@@ -73,7 +73,7 @@ impl Process {
     /// the system calls for groups have no value for that.
     pub(super) fn group(&self) -> Option<i32> {
         match namespace_depth() {
-            0 => Stat::read(self.entry).map(|stat| stat.group),
+            0 => ProcStat::read(self.entry).map(|stat| stat.group),
             depth => status_number(self.entry, "NSpgid", depth),
         }
     }
@@ -81,7 +81,7 @@ impl Process {
     /// Whether a signal has suspended it, or will as soon as it gets a processor.
     pub(super) fn is_suspended(&self) -> bool {
         contains(signal_set(self.entry, "ShdPnd"), Signal::STOP)
-            || Stat::read(self.entry).is_some_and(|stat| stat.state == "T")
+            || ProcStat::read(self.entry).is_some_and(|stat| stat.state == "T")
     }
 
     fn is_keeper(&self) -> bool {
@@ -94,8 +94,8 @@ impl Process {
 pub(super) fn descendants() -> Vec<Process> {
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
     let entries = entries.filter_map(|entry| entry.file_name().to_str()?.parse::<i32>().ok());
-    let mut children: BTreeMap<i32, Vec<Stat>> = BTreeMap::new();
-    for stat in entries.filter_map(Stat::read) {
+    let mut children: BTreeMap<i32, Vec<ProcStat>> = BTreeMap::new();
+    for stat in entries.filter_map(ProcStat::read) {
         children.entry(stat.parent).or_default().push(stat);
     }
     let depth = namespace_depth();
@@ -103,7 +103,7 @@ pub(super) fn descendants() -> Vec<Process> {
         0 => hidden_children(),
         _ => Vec::new(),
     };
-    let mut parents = Vec::from_iter(Stat::read("self").map(|stat| stat.entry));
+    let mut parents = Vec::from_iter(ProcStat::read("self").map(|stat| stat.entry));
     parents.extend(found.iter().map(|process| process.entry));
     while let Some(parent) = parents.pop() {
         for child in children.remove(&parent).unwrap_or_default() {
@@ -129,8 +129,9 @@ fn hidden_children() -> Vec<Process> {
     }
     let options = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
     let is_alive = |pid: Pid| matches!(waitid(WaitId::Pid(pid), options), Ok(None));
-    entries
-        .retain(|&entry| Stat::read(entry).is_none() && Pid::from_raw(entry).is_some_and(is_alive));
+    entries.retain(|&entry| {
+        ProcStat::read(entry).is_none() && Pid::from_raw(entry).is_some_and(is_alive)
+    });
     let process = |entry: i32| Process {
         entry,
         pid: entry,
@@ -217,7 +218,7 @@ fn status_field(entry: impl fmt::Display, name: &str) -> Option<String> {
 }
 
 /// The content of `/proc/ENTRY/stat`.
-struct Stat {
+struct ProcStat {
     entry: i32,
     name: String,
     state: String,
@@ -226,7 +227,7 @@ struct Stat {
     threads: u32,
 }
 
-impl Stat {
+impl ProcStat {
     fn read(entry: impl fmt::Display) -> Option<Self> {
         let line = fs::read(format!("/proc/{entry}/stat")).ok()?;
         Self::parse(&String::from_utf8_lossy(&line))
@@ -255,14 +256,14 @@ impl Stat {
 
 #[cfg(test)]
 mod tests {
-    use super::{Process, Stat};
+    use super::{ProcStat, Process};
     use rustix::process::{getpgrp, getpid};
 
     #[test]
     fn a_process_may_have_any_name() {
         let parse = |state, threads| {
             let line = format!("7 (a) Z (b) {state} 4 7 7 0 -1 0 0 0 0 0 0 0 0 0 20 0 {threads} 0");
-            Stat::parse(&line).expect("it is valid")
+            ProcStat::parse(&line).expect("it is valid")
         };
         let stat = parse("S", 1);
         assert_eq!((stat.entry, &*stat.name, stat.parent), (7, "a) Z (b", 4));

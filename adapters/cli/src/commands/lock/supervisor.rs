@@ -8,11 +8,11 @@
 //! either is closed, it kills the command and all descendants.
 
 use super::channel::{Channel, receive_descriptor};
-use super::children::{ChildEvent, Children, adopt_orphans, set_process_name};
+use super::children::{ChildEvent, ChildReaper, adopt_orphans, set_process_name};
 use super::command::CommandProcess;
-use super::job_control::Job;
+use super::job_control::ShellJob;
 use super::messages::{
-    CommandResult, CommandStart, FromKeeper, FromWrapper, Outcome, ToKeeper, ToWrapper,
+    CommandResult, CommandStart, FromKeeper, FromWrapper, RunOutcome, ToKeeper, ToWrapper,
 };
 use super::process_tree::{Process, descendants, kill_descendants};
 use super::signals::{self, DELIVERY_WINDOW, SignalMatcher, WrapperSignal};
@@ -54,16 +54,16 @@ struct Supervisor {
     command: CommandProcess,
     /// The command's entry in `/proc`.
     process: Option<Process>,
-    children: Children,
+    children: ChildReaper,
     signals: Signals,
     matcher: SignalMatcher,
-    job: Job,
+    job: ShellJob,
     stop_timeout: Option<Duration>,
     leave_running: bool,
     /// Whether a stop signal has arrived, or the lock ends soon.
     is_stopping: bool,
     /// Which of the command's processes have had SIGTERM.
-    terminated: Terminated,
+    terminated: TerminationScope,
     /// Whether the wrapper or the keeper is gone.
     is_abandoned: bool,
     /// When the command's processes are killed.
@@ -71,14 +71,14 @@ struct Supervisor {
 }
 
 #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
-enum Terminated {
+enum TerminationScope {
     None,
     ProcessGroup,
     All,
 }
 
 /// What the supervisor reacts to, depending on how far the command has come.
-enum Event {
+enum SupervisorEvent {
     Granted(CommandStart),
     Command(ChildEvent),
     NoProcessLeft,
@@ -102,7 +102,7 @@ impl Supervisor {
         };
         dup2_stdout(stdout)?;
         adopt_orphans()?;
-        let children = Children::watch()?;
+        let children = ChildReaper::watch()?;
         // In this order, every signal to the group that arrives here reaches the command too.
         let command = CommandProcess::spawn(command, stdin)?;
         let signals = signals::listen()?;
@@ -118,11 +118,11 @@ impl Supervisor {
             children,
             signals,
             matcher: SignalMatcher::default(),
-            job: Job::new(setup.wrapper),
+            job: ShellJob::new(setup.wrapper),
             stop_timeout: setup.stop_timeout,
             leave_running: setup.leave_running,
             is_stopping: false,
-            terminated: Terminated::None,
+            terminated: TerminationScope::None,
             is_abandoned: false,
             kill_at: HostTime::MAX,
         }))
@@ -137,7 +137,7 @@ impl Supervisor {
                 }
                 ended
             }
-            Err(Outcome::Postponed) => (Outcome::Postponed, CommandResult::Postponed),
+            Err(RunOutcome::Postponed) => (RunOutcome::Postponed, CommandResult::Postponed),
             Err(outcome) => (outcome, CommandResult::Cancelled),
         };
         self.keeper.send(&ToKeeper::Finished(result));
@@ -147,23 +147,27 @@ impl Supervisor {
 
     /// Waits until the command may start. A suspended wrapper must not keep others waiting, so it
     /// leaves the queue at SIGTSTP. SIGSTOP can't be caught, and is noticed at the grant.
-    async fn wait_for_lock(&mut self) -> Result<CommandStart, Outcome> {
+    async fn wait_for_lock(&mut self) -> Result<CommandStart, RunOutcome> {
         let outcome = loop {
             match self.next_event(HostTime::MAX).await {
-                Event::Granted(_) if self.job.is_suspended() => break Outcome::Postponed,
-                Event::Granted(start) => return Ok(start),
+                SupervisorEvent::Granted(_) if self.job.is_suspended() => {
+                    break RunOutcome::Postponed;
+                }
+                SupervisorEvent::Granted(start) => return Ok(start),
                 // The kernel decides: it discards SIGTSTP in a group that no shell could continue.
-                Event::SignalArrived(signal) if signal == Signal::TSTP.as_raw() => {
+                SupervisorEvent::SignalArrived(signal) if signal == Signal::TSTP.as_raw() => {
                     signals::send(self.command.pid(), Signal::TSTP);
                 }
-                Event::Command(ChildEvent::Stopped(signal)) if signal == Signal::TSTP.as_raw() => {
-                    break Outcome::Postponed;
+                SupervisorEvent::Command(ChildEvent::Stopped(signal))
+                    if signal == Signal::TSTP.as_raw() =>
+                {
+                    break RunOutcome::Postponed;
                 }
-                Event::SignalArrived(signal) if signals::is_fatal_by_default(signal) => {
-                    break Outcome::NotStarted;
+                SupervisorEvent::SignalArrived(signal) if signals::is_fatal_by_default(signal) => {
+                    break RunOutcome::NotStarted;
                 }
-                Event::Command(ChildEvent::Ended(_)) | Event::Killed(_) => {
-                    return Err(Outcome::NotStarted);
+                SupervisorEvent::Command(ChildEvent::Ended(_)) | SupervisorEvent::Killed(_) => {
+                    return Err(RunOutcome::NotStarted);
                 }
                 _ => {}
             }
@@ -174,7 +178,7 @@ impl Supervisor {
     }
 
     /// Runs the command until all its processes have ended.
-    async fn run_command(&mut self, start: &CommandStart) -> (Outcome, CommandResult) {
+    async fn run_command(&mut self, start: &CommandStart) -> (RunOutcome, CommandResult) {
         let started = self.command.start(start);
         if let Err(error) = &started {
             self.notify(format!("the command can't be started: {error}"));
@@ -183,7 +187,7 @@ impl Supervisor {
         let (status, was_killed) = self.wait_for_command().await;
         let code = shell_status(status);
         if started.is_err() || self.command.has_exec_failed() {
-            return (Outcome::ExecFailed(code), CommandResult::Cancelled);
+            return (RunOutcome::ExecFailed(code), CommandResult::Cancelled);
         }
         // A signal to the whole group may end the command before it arrives here.
         if code != 0
@@ -202,8 +206,8 @@ impl Supervisor {
             self.end_leftovers().await;
         }
         match status.terminating_signal() == Some(Signal::INT.as_raw()) {
-            true => (Outcome::Interrupted, result),
-            false => (Outcome::Exited(code), result),
+            true => (RunOutcome::Interrupted, result),
+            false => (RunOutcome::Exited(code), result),
         }
     }
 
@@ -213,14 +217,16 @@ impl Supervisor {
         let mut was_killed = false;
         loop {
             match self.next_event(HostTime::MAX).await {
-                Event::Command(ChildEvent::Ended(status)) => {
+                SupervisorEvent::Command(ChildEvent::Ended(status)) => {
                     self.job.resume();
                     return (status, was_killed);
                 }
-                Event::Command(ChildEvent::Stopped(signal)) => self.on_command_stopped(signal),
-                Event::Command(ChildEvent::Continued) => self.job.resume(),
-                Event::SignalMatched(signal) => self.forward(signal),
-                Event::Killed(survivors) => {
+                SupervisorEvent::Command(ChildEvent::Stopped(signal)) => {
+                    self.on_command_stopped(signal)
+                }
+                SupervisorEvent::Command(ChildEvent::Continued) => self.job.resume(),
+                SupervisorEvent::SignalMatched(signal) => self.forward(signal),
+                SupervisorEvent::Killed(survivors) => {
                     was_killed = true;
                     signals::send(self.command.pid(), Signal::KILL); // even if `/proc` hides it
                     self.report_survivors(&survivors);
@@ -298,15 +304,17 @@ impl Supervisor {
     async fn wait_for_leftovers(&mut self, deadline: HostTime) -> bool {
         loop {
             match self.next_event(deadline).await {
-                Event::NoProcessLeft => return true,
-                Event::Killed(survivors) => {
+                SupervisorEvent::NoProcessLeft => return true,
+                SupervisorEvent::Killed(survivors) => {
                     self.report_survivors(&survivors);
                     return true;
                 }
-                Event::SignalMatched(matched) if matched.signal == Signal::TSTP.as_raw() => {
+                SupervisorEvent::SignalMatched(matched)
+                    if matched.signal == Signal::TSTP.as_raw() =>
+                {
                     self.job.suspend();
                 }
-                Event::Timeout => return false,
+                SupervisorEvent::Timeout => return false,
                 _ => {}
             }
         }
@@ -318,16 +326,16 @@ impl Supervisor {
         let processes = descendants();
         for process in &processes {
             let has_had_it = match self.terminated {
-                Terminated::None => false,
-                Terminated::ProcessGroup => self.job.contains(process),
-                Terminated::All => true,
+                TerminationScope::None => false,
+                TerminationScope::ProcessGroup => self.job.contains(process),
+                TerminationScope::All => true,
             };
             if !has_had_it {
                 process.signal(Signal::TERM);
             }
             process.signal(Signal::CONT);
         }
-        self.terminated = Terminated::All;
+        self.terminated = TerminationScope::All;
         processes
     }
 
@@ -343,33 +351,33 @@ impl Supervisor {
     }
 
     /// Waits for the next event, and does what is the same in every phase.
-    async fn next_event(&mut self, deadline: HostTime) -> Event {
+    async fn next_event(&mut self, deadline: HostTime) -> SupervisorEvent {
         loop {
             select! { biased;
                 child = self.children.next() => match child {
-                    Some((pid, event)) if pid == self.command.pid() => return Event::Command(event),
+                    Some((pid, event)) if pid == self.command.pid() => return SupervisorEvent::Command(event),
                     Some(_) => {}
-                    None => return Event::NoProcessLeft,
+                    None => return SupervisorEvent::NoProcessLeft,
                 },
                 () = sleep_until(self.kill_at) => {
                     self.kill_at = HostTime::MAX;
-                    return Event::Killed(kill_descendants(None).await);
+                    return SupervisorEvent::Killed(kill_descendants(None).await);
                 }
                 signal = self.signals.recv() => {
                     self.on_signal_received(signal);
-                    return Event::SignalArrived(signal);
+                    return SupervisorEvent::SignalArrived(signal);
                 }
                 message = self.wrapper.recv(), if !self.is_abandoned => match message {
                     Some(FromWrapper::Signal(signal)) => {
                         self.matcher.on_reported(signal, clock::now());
                         self.start_stop_timeout(signal);
-                        return Event::SignalArrived(signal);
+                        return SupervisorEvent::SignalArrived(signal);
                     }
                     Some(FromWrapper::Flushed(number)) => self.on_flushed(number),
                     Some(FromWrapper::Setup(_)) | None => self.on_abandoned(),
                 },
                 message = self.keeper.recv(), if !self.is_abandoned => match message {
-                    Some(FromKeeper::Start(start)) => return Event::Granted(start),
+                    Some(FromKeeper::Start(start)) => return SupervisorEvent::Granted(start),
                     Some(FromKeeper::Terminate) => {
                         self.is_stopping = true;
                         self.terminate();
@@ -377,9 +385,9 @@ impl Supervisor {
                     None => self.on_abandoned(),
                 },
                 () = sleep_until(self.matcher.deadline()) => if let Some(signal) = self.matcher.pop() {
-                    return Event::SignalMatched(signal);
+                    return SupervisorEvent::SignalMatched(signal);
                 },
-                () = sleep_until(deadline) => return Event::Timeout,
+                () = sleep_until(deadline) => return SupervisorEvent::Timeout,
             }
         }
     }
@@ -389,7 +397,7 @@ impl Supervisor {
         self.wrapper.send(&ToWrapper::Flush(flush));
         self.start_stop_timeout(signal);
         if signal == Signal::TERM.as_raw() {
-            self.terminated = self.terminated.max(Terminated::ProcessGroup);
+            self.terminated = self.terminated.max(TerminationScope::ProcessGroup);
         }
     }
 
@@ -397,8 +405,8 @@ impl Supervisor {
     fn on_flushed(&mut self, number: u64) {
         let alone = self.matcher.on_flushed(number).into_iter();
         for signal in alone.filter_map(Signal::from_raw) {
-            if signal == Signal::TERM && self.terminated == Terminated::ProcessGroup {
-                self.terminated = Terminated::None;
+            if signal == Signal::TERM && self.terminated == TerminationScope::ProcessGroup {
+                self.terminated = TerminationScope::None;
             }
             // The keeper sends SIGCONT to this process alone. The wrapper misses a SIGTSTP to the
             // group if it is suspended first, since SIGCONT discards that signal.

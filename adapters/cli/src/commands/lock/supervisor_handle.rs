@@ -1,7 +1,7 @@
 //! The keeper's side of the supervisor.
 
 use super::channel::Channel;
-use super::children::{ChildEvent, Children, adopt_orphans, this_program};
+use super::children::{ChildEvent, ChildReaper, adopt_orphans, this_program};
 use super::messages::{CommandResult, CommandStart, FromKeeper, ToKeeper};
 use super::process_tree::{Process, kill_descendants};
 use super::signals;
@@ -33,7 +33,7 @@ impl SupervisorHandle {
     /// wrapper.
     pub(super) fn spawn(command: &[OsString]) -> io::Result<Self> {
         adopt_orphans()?;
-        let children = Children::watch()?;
+        let children = ChildReaper::watch()?;
         let (socket, other_end) = UnixStream::pair()?;
         let child = this_program("tenure-supervisor")
             .arg(SUPERVISE_ARG)
@@ -93,7 +93,7 @@ impl SupervisorHandle {
 }
 
 /// Reaps all children. Continues the supervisor whenever it is suspended with the shell's job.
-async fn reap(mut children: Children, supervisor: Pid, has_exited: oneshot::Sender<WaitStatus>) {
+async fn reap(mut children: ChildReaper, supervisor: Pid, has_exited: oneshot::Sender<WaitStatus>) {
     let mut has_exited = Some(has_exited);
     while let Some((pid, event)) = children.next().await {
         match event {

@@ -5,7 +5,7 @@ use super::keeper::{self, GuardedCommand, close_client};
 use super::messages::{CommandResult, CommandStart};
 use super::supervisor_handle::SupervisorHandle;
 use super::wrapper::{Wrapper, exit_by_sigint};
-use crate::args::{Service, WorkArgs, holder_name};
+use crate::args::{ServiceArgs, WorkArgs, holder_name};
 use crate::commands::acquire::not_acquired;
 use crate::commands::items::channel_of;
 use crate::connect::client::service;
@@ -133,7 +133,7 @@ fn is_transient(error: &Error) -> bool {
 }
 
 /// Prints why no server answers. Fails if the worker's credentials have never fitted the servers.
-async fn report_outage(client: &Client, error: &Error, service: &Service) -> Result<(), Exit> {
+async fn report_outage(client: &Client, error: &Error, service: &ServiceArgs) -> Result<(), Exit> {
     let outage = probe::diagnose(&error.to_string(), &service.endpoints()).await;
     let has_connected = client.config().is_some();
     if outage.code == Code::NotPermitted && !has_connected {

@@ -2,8 +2,8 @@
 //! and it exits with the command's status when the keeper has released the lock.
 
 use super::channel::{Channel, send_descriptor};
-use super::children::{ChildEvent, Children, this_program};
-use super::messages::{FromWrapper, Outcome, Setup, ToWrapper};
+use super::children::{ChildEvent, ChildReaper, this_program};
+use super::messages::{FromWrapper, RunOutcome, SupervisorSetup, ToWrapper};
 use super::process_tree::{KEEPER_NAME, Process};
 use super::signals::{self, DELIVERY_WINDOW};
 use super::supervisor::sleep_until;
@@ -33,7 +33,7 @@ const RELEASE_GRACE: Duration = Duration::from_secs(1);
 pub(super) struct Wrapper<'a> {
     args: &'a RunArgs,
     leave_running: bool,
-    children: Children,
+    children: ChildReaper,
     signals: Signals,
     /// The first stop signal that this process received.
     stop_signal: Option<i32>,
@@ -44,7 +44,7 @@ pub(super) struct Wrapper<'a> {
 /// The result of one run of the command.
 pub(super) struct RunResult {
     /// `None` if the supervisor ended without a report.
-    outcome: Option<Outcome>,
+    outcome: Option<RunOutcome>,
     /// The exit status of the keeper. `None` if the wrapper did not wait for it.
     keeper_code: Option<u8>,
     stop_signal: Option<i32>,
@@ -53,7 +53,7 @@ pub(super) struct RunResult {
 impl RunResult {
     /// The exit status of a wrapper that ends after this run.
     pub(super) fn exit_code(&self) -> Result<u8, Exit> {
-        use Outcome::{ExecFailed, Exited, Interrupted, NotStarted, Postponed};
+        use RunOutcome::{ExecFailed, Exited, Interrupted, NotStarted, Postponed};
         let got_sigint = self.stop_signal == Some(Signal::INT.as_raw());
         match (self.outcome, self.keeper_code.filter(|code| *code != 0)) {
             (None | Some(NotStarted | Postponed), _) if got_sigint => Ok(exit_by_sigint()),
@@ -73,7 +73,7 @@ impl RunResult {
     pub(super) fn may_repeat(&self) -> bool {
         let is_passing = |code| code == 0 || code == Code::Lost as u8;
         self.keeper_code.is_none_or(is_passing)
-            && !matches!(self.outcome, Some(Outcome::ExecFailed(_)))
+            && !matches!(self.outcome, Some(RunOutcome::ExecFailed(_)))
     }
 
     /// The first stop signal that the wrapper received.
@@ -89,7 +89,7 @@ impl<'a> Wrapper<'a> {
             args,
             leave_running,
             signals: signals::listen()?,
-            children: Children::watch()?,
+            children: ChildReaper::watch()?,
             stop_signal: None,
             should_suspend: false,
         })
@@ -100,7 +100,7 @@ impl<'a> Wrapper<'a> {
         let (began, mut waited) = (clock::now(), Duration::ZERO);
         loop {
             let mut result = self.run_keeper(waited).await?;
-            if (result.outcome, result.keeper_code) != (Some(Outcome::Postponed), Some(0)) {
+            if (result.outcome, result.keeper_code) != (Some(RunOutcome::Postponed), Some(0)) {
                 return Ok(result);
             }
             self.suspend().await;
@@ -183,7 +183,7 @@ impl<'a> Wrapper<'a> {
         send_descriptor(&socket, io::stdin())?;
         send_descriptor(&socket, io::stdout())?;
         let mut channel = Channel::new(socket)?;
-        channel.send(&FromWrapper::Setup(Setup {
+        channel.send(&FromWrapper::Setup(SupervisorSetup {
             wrapper: Process::current()?,
             stop_timeout: self.args.stop_timeout,
             leave_running: self.leave_running,

@@ -7,7 +7,7 @@ use clap::CommandFactory as _;
 use std::ffi::OsString;
 use std::iter::Peekable;
 
-/// The options of [`crate::args::Service`]. Each takes a value.
+/// The options of [`crate::args::ServiceArgs`]. Each takes a value.
 const OPTIONS: [&str; 4] = ["--endpoints", "--root", "--zone", "--patience"];
 
 /// The arguments of this process, with the command first and without the program's name.
@@ -56,12 +56,12 @@ fn has_subcommands(name: &OsString) -> bool {
 #[cfg(test)]
 mod tests {
     use super::{OPTIONS, command_first};
-    use crate::args::Service;
+    use crate::args::ServiceArgs;
     use clap::{Args as _, Command};
 
     #[test]
     fn all_options_of_the_service_may_come_first() {
-        let service = Service::augment_args(Command::new("tenure"));
+        let service = ServiceArgs::augment_args(Command::new("tenure"));
         let names = service.get_arguments().filter_map(|it| it.get_long());
         assert_eq!(Vec::from_iter(names.map(|it| format!("--{it}"))), OPTIONS);
     }

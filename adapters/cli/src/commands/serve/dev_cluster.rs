@@ -1,7 +1,7 @@
 //! `tenure serve --dev --servers 3`: several servers on loopback, each in its own process, so that
 //! the user can kill one. This process starts them and reports their state.
 
-use crate::args::Serve;
+use crate::args::ServeArgs;
 use crate::commands::serve::{IN_THE_WAY, curl, endpoints, print, with_root};
 use crate::output::exit::{Code, Exit};
 use clap::ValueEnum as _;
@@ -26,7 +26,7 @@ const KEY_FILE: &str = "token.key";
 const STOP_PATIENCE: Duration = Duration::from_secs(3);
 
 /// Several development servers, with a common directory and token key.
-pub(crate) struct DevServers {
+pub(crate) struct DevCluster {
     pub(crate) data: PathBuf,
     /// The first port of the first server.
     pub(crate) port: u16,
@@ -34,8 +34,8 @@ pub(crate) struct DevServers {
     pub(crate) tls: bool,
 }
 
-impl DevServers {
-    pub(crate) fn of(serve: &Serve) -> Self {
+impl DevCluster {
+    pub(crate) fn of(serve: &ServeArgs) -> Self {
         Self {
             data: serve.data.clone().unwrap_or_else(|| "./tenure-dev".into()),
             port: serve.port,
@@ -59,7 +59,7 @@ impl DevServers {
         self.command_of(Path::new(THIS_PROGRAM), member)
     }
 
-    /// Like [`DevServers::command`], with any build of Tenure.
+    /// Like [`DevCluster::command`], with any build of Tenure.
     pub(crate) fn command_of(&self, program: &Path, member: u16) -> Command {
         let mut command = Command::new(program);
         command
@@ -101,14 +101,14 @@ enum ServerReport {
 }
 
 /// A server that this process started.
-struct Started {
+struct StartedServer {
     pid: u32,
     /// Open as long as the server should run.
     stdin: Option<ChildStdin>,
 }
 
-pub(crate) fn run(serve: &Serve) -> Result<(), Exit> {
-    let dev = DevServers::of(serve);
+pub(crate) fn run(serve: &ServeArgs) -> Result<(), Exit> {
+    let dev = DevCluster::of(serve);
     look_for_others(&dev)?;
     make_shared_key(&dev.data)?;
     let notifier = Notifier::start()?;
@@ -122,7 +122,7 @@ pub(crate) fn run(serve: &Serve) -> Result<(), Exit> {
         serve.notify.pass_on(&mut command);
         let mut child = command.arg0("tenure").args(log_format).spawn()?;
         let (pid, stdin) = (child.id(), child.stdin.take());
-        servers.push(Started { pid, stdin });
+        servers.push(StartedServer { pid, stdin });
         let tell = tell.clone();
         std::thread::spawn(move || listen(member, child, &tell));
     }
@@ -132,7 +132,7 @@ pub(crate) fn run(serve: &Serve) -> Result<(), Exit> {
 }
 
 /// Checks whether the ports are free. Otherwise each server would report it, after the banner.
-fn look_for_others(dev: &DevServers) -> Result<(), Exit> {
+fn look_for_others(dev: &DevCluster) -> Result<(), Exit> {
     for member in 1..=dev.count {
         let own = dev.settings(member).member;
         for address in [&own.http, &own.client, &own.peer] {
@@ -158,8 +158,8 @@ fn listen(member: u16, mut child: Child, tell: &mpsc::Sender<ServerReport>) {
 }
 
 async fn watch(
-    dev: &DevServers,
-    servers: &mut [Started],
+    dev: &DevCluster,
+    servers: &mut [StartedServer],
     mut news: mpsc::Receiver<ServerReport>,
     reporter: &Reporter,
 ) -> Result<(), Exit> {
@@ -203,7 +203,7 @@ async fn watch(
 }
 
 /// Asks all servers to stop, and waits for them.
-async fn stop_all(servers: &mut [Started], news: &mut mpsc::Receiver<ServerReport>) {
+async fn stop_all(servers: &mut [StartedServer], news: &mut mpsc::Receiver<ServerReport>) {
     for server in servers {
         server.stdin = None;
     }
@@ -214,14 +214,14 @@ async fn stop_all(servers: &mut [Started], news: &mut mpsc::Receiver<ServerRepor
     }
 }
 
-fn banner(dev: &DevServers, servers: &[Started]) -> String {
+fn banner(dev: &DevCluster, servers: &[StartedServer]) -> String {
     let (version, count, data) = (env!("CARGO_PKG_VERSION"), dev.count, dev.data.display());
     let tls = if dev.tls { "with TLS" } else { "no TLS" };
     let mut text = format!(
         "Tenure {version}, {count} development servers. Loopback only, {tls}. Data: {data}\n"
     );
     let all: Vec<Settings> = (1..=count).map(|member| dev.settings(member)).collect();
-    for (one, Started { pid, .. }) in all.iter().map(|one| &one.member).zip(servers) {
+    for (one, StartedServer { pid, .. }) in all.iter().map(|one| &one.member).zip(servers) {
         let (member, http, native) = (one.node.get(), &one.http, &one.client);
         text += &format!("  server {member}   pid {pid}   http {http}   native {native}\n");
     }
@@ -233,7 +233,12 @@ fn banner(dev: &DevServers, servers: &[Started]) -> String {
     text + &format!("  dashboard http://{http}/ui\n") + &curl(http) + &endpoints(&native)
 }
 
-fn leads(dev: &DevServers, member: u16, servers: &[Started], lost_at: Option<HostTime>) -> String {
+fn leads(
+    dev: &DevCluster,
+    member: u16,
+    servers: &[StartedServer],
+    lost_at: Option<HostTime>,
+) -> String {
     let pid = servers[usize::from(member) - 1].pid;
     let leads = format!("Server {member} (pid {pid}) leads");
     let Some(lost_at) = lost_at else {
@@ -247,7 +252,7 @@ fn leads(dev: &DevServers, member: u16, servers: &[Started], lost_at: Option<Hos
     )
 }
 
-fn gone(dev: &DevServers, member: u16, pid: u32) -> String {
+fn gone(dev: &DevCluster, member: u16, pid: u32) -> String {
     let (servers, port, data) = (dev.count, dev.port, dev.data.display());
     let tls = if dev.tls { " --tls" } else { "" };
     format!(
@@ -264,13 +269,13 @@ fn removed(member: u16) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{DevServers, Started, gone, leads};
+    use super::{DevCluster, StartedServer, gone, leads};
     use tenure_core::base::time::HostTime;
 
     #[test]
     fn the_lines_of_a_failover_fit_servers_with_and_without_tls() {
         for (tls, options, scheme) in [(false, "--dev", "http"), (true, "--dev --tls", "https")] {
-            let dev = DevServers {
+            let dev = DevCluster {
                 data: "dev".into(),
                 port: 7600,
                 count: 3,
@@ -281,7 +286,7 @@ mod tests {
                  tenure serve {options} --servers 3 --port 7600 --data dev --member 2\n"
             );
             assert_eq!(gone(&dev, 2, 7), wanted);
-            let servers = [Started {
+            let servers = [StartedServer {
                 pid: 6,
                 stdin: None,
             }];

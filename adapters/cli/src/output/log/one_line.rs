@@ -5,9 +5,9 @@ use std::io::{self, Write};
 
 /// Writes events with their control characters escaped. Each write must be one whole event, as
 /// those of `tracing-subscriber` are. The escapes are valid in JSON, too.
-pub(super) struct OneLine<W>(pub(super) W);
+pub(super) struct OneLineWriter<W>(pub(super) W);
 
-impl<W: Write> Write for OneLine<W> {
+impl<W: Write> Write for OneLineWriter<W> {
     fn write(&mut self, event: &[u8]) -> io::Result<usize> {
         let text = String::from_utf8_lossy(event.strip_suffix(b"\n").unwrap_or(event));
         let line = escape(&text, &[]) + "\n";
@@ -21,11 +21,11 @@ impl<W: Write> Write for OneLine<W> {
 
 #[cfg(test)]
 mod tests {
-    use super::OneLine;
+    use super::OneLineWriter;
     use std::io::Write as _;
 
     fn written(event: &str) -> String {
-        let mut line = OneLine(Vec::new());
+        let mut line = OneLineWriter(Vec::new());
         line.write_all(event.as_bytes()).expect("there is room");
         String::from_utf8(line.0).expect("it is text")
     }

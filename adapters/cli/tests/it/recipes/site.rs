@@ -66,11 +66,11 @@ impl Drop for Shell {
 }
 
 /// A server, and a folder with the program that a recipe runs.
-pub(super) struct Site {
+pub(super) struct RecipeRunner {
     pub(super) members: Members,
 }
 
-impl Site {
+impl RecipeRunner {
     pub(super) fn new(program: &str, text: &str) -> Self {
         let mut members = Members::new(1);
         members.start_all();

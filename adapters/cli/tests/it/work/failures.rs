@@ -3,7 +3,7 @@
 use crate::commands::{Service, wait_until};
 use crate::limits::words;
 use crate::process_tree::helper_of;
-use crate::runner::{Running, signal};
+use crate::runner::{RunningProcess, signal};
 use serde_json::{Value, json};
 use std::fs;
 
@@ -103,7 +103,7 @@ fn a_killed_worker_leaves_no_file_and_its_last_note_is_not_the_reason() {
     for process in ["wrapper", "tenure-supervisor", "tenure-keeper"] {
         service.line(&format!("push {process} --attempts 1"));
         let mut work = service.command(&["work", process, "--once", "--", "sh", "-c", script]);
-        let mut worker = Running::run(work.env("TMPDIR", folder.path()));
+        let mut worker = RunningProcess::run(work.env("TMPDIR", folder.path()));
         worker.line_with("began");
         assert_eq!(files(), 1);
         let wrapper = worker.child.id();

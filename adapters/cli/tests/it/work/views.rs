@@ -3,7 +3,7 @@
 
 use crate::commands::{Service, token_of, wait_until};
 use crate::limits::words;
-use crate::runner::Running;
+use crate::runner::RunningProcess;
 
 /// For each kind: its name, the flags of its claims, the lock in whose queue they wait, and what
 /// `queue` names as the blocker.
@@ -38,7 +38,7 @@ fn every_kind_of_claim_is_in_every_view() {
         for (role, view) in [("holder", "ls"), ("waiter", "queue")] {
             let name = format!("{kind}-{role}");
             let line = format!("{verb} --holder {name} -- sleep 600");
-            running.push(Running::run(&mut service.command(&words(&line))));
+            running.push(RunningProcess::run(&mut service.command(&words(&line))));
             wait_until(&name, || service.line(view).contains(&name));
         }
     }
@@ -86,7 +86,7 @@ fn a_reader_learns_of_the_writer_whose_grant_writes_its_value() {
     let service = Service::start();
     let read = service.line("acquire data --shared --holder reader -o json");
     let line = "lock data --holder writer --value here -- sleep 600";
-    let writer = Running::run(&mut service.command(&words(line)));
+    let writer = RunningProcess::run(&mut service.command(&words(line)));
     wait_until("it waits", || service.line("queue").contains("writer"));
     service.fails("acquire data --shared", 73, "writer waits to write");
     service.line(&format!("release data --token {}", token_of(&read)));

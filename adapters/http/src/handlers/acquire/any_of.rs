@@ -1,7 +1,7 @@
 //! Claims for any of many locks: the locks to choose from, and the one to begin with.
 
 use crate::context::{Context, unexpected};
-use crate::request::params::{ClaimParams, Pick, mode_of};
+use crate::request::params::{AnyOfStrategy, ClaimParams, mode_of};
 use crate::response::problem::{Problem, refuse_if};
 use bytes::Bytes;
 use std::hash::{BuildHasher, RandomState};
@@ -9,13 +9,13 @@ use tenure_core::base::limits::{CLAIM_KEYS_MAX, KEY_BYTES_MAX, PAGE_MAX};
 use tenure_core::node::input::Query;
 use tenure_core::node::output::Reply;
 use tenure_core::protocol::key::{Key, path_prefix};
-use tenure_core::protocol::lock_set::Parts;
+use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::protocol::tags::Tags;
 use tenure_core::query::Listing;
 
 /// The locks that match the request, as this server knows them. The claim names exactly these, even
 /// if others match later.
-pub(crate) async fn found(context: &Context, claim: &mut ClaimParams) -> Result<Parts, Problem> {
+pub(crate) async fn found(context: &Context, claim: &mut ClaimParams) -> Result<LockSet, Problem> {
     let mode = mode_of(claim.sharing())?;
     if !is_search(claim) {
         let detail =
@@ -43,7 +43,7 @@ pub(crate) async fn found(context: &Context, claim: &mut ClaimParams) -> Result<
         found = search(context, listing, false).await?;
     }
     let detail = "no lock matches: only locks that are in use, or have labels, can be found";
-    Parts::alike(found, mode).map_err(|_| Problem::not_found(detail))
+    LockSet::alike(found, mode).map_err(|_| Problem::not_found(detail))
 }
 
 const fn is_search(claim: &ClaimParams) -> bool {
@@ -90,7 +90,7 @@ pub(crate) fn check(claim: &ClaimParams) -> Result<(), Problem> {
 pub(crate) fn begin(
     context: &Context,
     claim: &ClaimParams,
-    locks: &Parts,
+    locks: &LockSet,
 ) -> Result<Option<u8>, Problem> {
     match claim.any {
         None if is_search(claim) => {
@@ -98,13 +98,13 @@ pub(crate) fn begin(
             Err(Problem::missing("any", detail))
         }
         None => Ok(None),
-        Some(Pick::First) => Ok(Some(0)),
-        Some(Pick::RoundRobin) => {
+        Some(AnyOfStrategy::First) => Ok(Some(0)),
+        Some(AnyOfStrategy::RoundRobin) => {
             let turns = &context.state().turns;
             let turn = turns.turn(context.zone(), locks, !context.explains());
             Ok(u8::try_from(turn).ok())
         }
-        Some(Pick::Random) => {
+        Some(AnyOfStrategy::Random) => {
             let count = u64::try_from(locks.count()).unwrap_or(1);
             // The hasher has random keys, which is enough to spread the callers.
             let drawn = RandomState::new().hash_one(count) % count;

@@ -2,23 +2,23 @@
 
 use crate::context::Context;
 use crate::handlers::acquire::{any_of, connection_lock};
-use crate::request::params::{ClaimParams, Lives, Sharing, mode_of};
+use crate::request::params::{ClaimParams, SharingParams, TtlParam, mode_of};
 use crate::response::problem::{Problem, refuse_if};
 use bytes::Bytes;
 use tenure_core::base::limits::TTL_MS_DEFAULT;
 use tenure_core::base::token::Bound;
-use tenure_core::base::values::Span;
-use tenure_core::protocol::command::{Acquire, Life, Mode};
+use tenure_core::base::values::ParsedDuration;
+use tenure_core::protocol::command::{Acquire, Lifetime, Mode};
 use tenure_core::protocol::key::Key;
-use tenure_core::protocol::lock_set::{Part, Parts};
+use tenure_core::protocol::lock_set::{LockSet, Part};
 
 impl ClaimParams {
-    pub(crate) const fn sharing(&self) -> Sharing {
+    pub(crate) const fn sharing(&self) -> SharingParams {
         (self.mode, self.permits, self.capacity)
     }
 
     /// The locks of the claim, with the part that subjects it to limits.
-    pub(crate) fn locks(&mut self, key: Option<Key>) -> Result<Parts, Problem> {
+    pub(crate) fn locks(&mut self, key: Option<Key>) -> Result<LockSet, Problem> {
         let Some(pairs) = &self.limits else {
             return self.named(key);
         };
@@ -30,33 +30,33 @@ impl ClaimParams {
             refuse_if(self.mode.is_some(), "mode", "only a lock has a mode")?;
             let detail = "the `max` of each limit is its capacity";
             refuse_if(self.capacity.is_some(), "capacity", detail)?;
-            return Ok(Parts::one(limited, Mode::Shared));
+            return Ok(LockSet::one(limited, Mode::Shared));
         }
         let mut parts: Vec<Part> = self.named(key)?.iter().cloned().collect();
         let (key, mode) = (limited, Mode::Shared);
         parts.push(Part { key, mode });
-        Parts::new(parts).map_err(|why| bad(why.to_string()))
+        LockSet::new(parts).map_err(|why| bad(why.to_string()))
     }
 
     /// The locks that the claim names: `key`, one lock for each of its pairs, or several locks.
-    fn named(&mut self, key: Option<Key>) -> Result<Parts, Problem> {
+    fn named(&mut self, key: Option<Key>) -> Result<LockSet, Problem> {
         match key {
             Some(key) if self.overlap == Some(true) && self.all.is_none() => {
                 let mode = mode_of(self.sharing())?;
                 let bad = |why: String| Problem::bad_value("overlap", why);
                 let each = key.each_pair().map_err(|why| bad(why.to_string()))?;
-                Parts::alike(each, mode).map_err(|why| bad(why.to_string()))
+                LockSet::alike(each, mode).map_err(|why| bad(why.to_string()))
             }
             key => locks_of(key, self.all.take(), self.sharing()),
         }
     }
 
     /// The claim on these locks.
-    pub(crate) fn acquire(self, locks: Parts, context: &Context) -> Result<Acquire, Problem> {
+    pub(crate) fn acquire(self, locks: LockSet, context: &Context) -> Result<Acquire, Problem> {
         let life = self.life()?;
         let reentrant = self.reentrant.unwrap_or_default();
         let detail = "only a lock of a session can be re-entrant";
-        refuse_if(reentrant && life != Life::Session, "reentrant", detail)?;
+        refuse_if(reentrant && life != Lifetime::Session, "reentrant", detail)?;
         let value = self.claim_value.as_ref().filter(|it| !it.is_empty());
         let detail = "a claim with a value is for one lock: write the value after the grant";
         refuse_if(value.is_some() && locks.iter().count() > 1, "value", detail)?;
@@ -73,10 +73,10 @@ impl ClaimParams {
                     .filter(|it| !it.is_empty())
                     .map(Bytes::from),
             ),
-            wait_ms: self.wait.map_or(0, Span::ms),
+            wait_ms: self.wait.map_or(0, ParsedDuration::ms),
             holder: Bytes::from(self.holder.unwrap_or_else(unnamed)),
             reentrant,
-            delay_ms: self.lock_delay.map_or(0, Span::ms),
+            delay_ms: self.lock_delay.map_or(0, ParsedDuration::ms),
             priority: self.priority.unwrap_or_default(),
             tolerates: self.tolerates.unwrap_or_default(),
         })
@@ -95,16 +95,16 @@ impl ClaimParams {
     }
 
     /// How long the grant lasts.
-    fn life(&self) -> Result<Life, Problem> {
-        let lease = |ttl_ms| Ok(Life::Lease { ttl_ms });
+    fn life(&self) -> Result<Lifetime, Problem> {
+        let lease = |ttl_ms| Ok(Lifetime::Lease { ttl_ms });
         match (self.ttl, self.expires) {
-            (None, None) if self.session.is_some() => Ok(Life::Session),
+            (None, None) if self.session.is_some() => Ok(Lifetime::Session),
             (None, None) => lease(TTL_MS_DEFAULT),
-            (Some(Lives::For(ttl)), None) => lease(ttl.ms()),
-            (Some(Lives::Connected), None) => lease(connection_lock::TTL_MS),
-            (Some(Lives::Static), None) => Ok(Life::Static),
-            (Some(Lives::Static) | None, Some(span)) => Ok(Life::Fixed { ms: span.ms() }),
-            (Some(Lives::For(_) | Lives::Connected), Some(_)) => {
+            (Some(TtlParam::For(ttl)), None) => lease(ttl.ms()),
+            (Some(TtlParam::Connected), None) => lease(connection_lock::TTL_MS),
+            (Some(TtlParam::Static), None) => Ok(Lifetime::Static),
+            (Some(TtlParam::Static) | None, Some(span)) => Ok(Lifetime::Fixed { ms: span.ms() }),
+            (Some(TtlParam::For(_) | TtlParam::Connected), Some(_)) => {
                 let detail = "give a ttl, which can be renewed, or a fixed end, not both";
                 Err(Problem::bad_value("expires", detail))
             }
@@ -115,11 +115,11 @@ impl ClaimParams {
 /// The locks that a request names: a single lock, or several with their own modes.
 pub(crate) fn locks_of(
     key: Option<Key>,
-    all: Option<Parts>,
-    sharing: Sharing,
-) -> Result<Parts, Problem> {
+    all: Option<LockSet>,
+    sharing: SharingParams,
+) -> Result<LockSet, Problem> {
     match (key, all) {
-        (Some(key), None) => Ok(Parts::one(key, mode_of(sharing)?)),
+        (Some(key), None) => Ok(LockSet::one(key, mode_of(sharing)?)),
         (None, Some(_)) if sharing != (None, None, None) => {
             let detail = "give the mode of each lock within `all`";
             Err(Problem::bad_value("mode", detail))

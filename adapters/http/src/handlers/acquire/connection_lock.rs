@@ -7,18 +7,18 @@
 use crate::context::Context;
 use crate::handlers::acquire::wait::{end, last};
 use crate::request::cursor::PAGE_DEFAULT;
-use crate::response::problem::{Answered, Problem};
+use crate::response::problem::{HandlerResult, Problem};
 use crate::response::streamed_body::lasting;
 use crate::state::gateway::release;
 use bytes::Bytes;
 use std::time::Duration;
 use tenure_core::client::lease_validity;
-use tenure_core::node::input::{Ask, Proof, Watch, Watched};
+use tenure_core::node::input::{ClientRequest, Proof, Watch, Watched};
 use tenure_core::node::output::{Failure, Reply};
 use tenure_core::protocol::answer::Answer;
-use tenure_core::protocol::command::{Acquire, Client};
+use tenure_core::protocol::command::{Acquire, RetryIdentity};
 use tenure_core::protocol::key::KeyKind;
-use tenure_core::query::{Claim, EventId, EventQuery, Scope, Transition, What};
+use tenure_core::query::{Claim, EventId, EventQuery, LockEvent, LockEventKind, Scope};
 use tenure_core::wire::codes;
 use tenure_rt::sync::mpsc;
 use tenure_rt::{clock, select, spawn};
@@ -39,10 +39,10 @@ pub(crate) async fn acquire(
     context: &Context,
     acquire: Acquire,
     warnings: Vec<String>,
-) -> Answered {
+) -> HandlerResult {
     let patience =
         Duration::from_millis(acquire.wait_ms).saturating_add(context.state().wait_margin);
-    let mut call = context.call(Client::None, Ask::Acquire(acquire))?;
+    let mut call = context.call(RetryIdentity::None, ClientRequest::Acquire(acquire))?;
     let ended = clock::timeout(patience, async {
         match context.first(&mut call).await? {
             (Answer::Queued { ticket, .. } | Answer::Offered { ticket }, ..) => {
@@ -86,7 +86,7 @@ async fn hold(context: Context, proof: Proof, lines: mpsc::Sender<Bytes>) {
     let certificate = context.certificate();
     loop {
         let asked = clock::now();
-        let renew = Ask::Renew {
+        let renew = ClientRequest::Renew {
             proof: proof.clone(),
             ttl_ms: Some(TTL_MS),
         };
@@ -94,7 +94,7 @@ async fn hold(context: Context, proof: Proof, lines: mpsc::Sender<Bytes>) {
             () = lines.closed() => break,
             _ = certificate.ends() => return,
             () = clock::sleep_until(until) => return,
-            renewed = context.decide(Client::None, renew) => renewed,
+            renewed = context.decide(RetryIdentity::None, renew) => renewed,
         };
         let pause = match renewed {
             Ok((Answer::Renewed { ttl_ms, .. }, _)) => {
@@ -122,7 +122,7 @@ async fn hold(context: Context, proof: Proof, lines: mpsc::Sender<Bytes>) {
     // tells the client to stop, and the lock lasts until it expires.
     let ending = match proof.key.kind() == KeyKind::Channel {
         // The item may be what killed its worker.
-        true => Ask::fail_attempt(proof, None, "the worker's connection ended".into()),
+        true => ClientRequest::fail_attempt(proof, None, "the worker's connection ended".into()),
         false => release(proof),
     };
     context.state().gateway.give_back(context.zone(), ending);
@@ -134,13 +134,13 @@ async fn is_over(
     proof: &Proof,
     since: &mut Option<EventId>,
 ) -> Result<(), Problem> {
-    let ends = |one: &Transition| {
+    let ends = |one: &LockEvent| {
         let ended = [
-            What::Released,
-            What::Replaced,
-            What::Expired,
-            What::Forced,
-            What::Killed,
+            LockEventKind::Released,
+            LockEventKind::Replaced,
+            LockEventKind::Expired,
+            LockEventKind::Forced,
+            LockEventKind::Killed,
         ];
         one.claim == Claim::Grant(proof.fence) && ended.contains(&one.what)
     };
@@ -151,7 +151,10 @@ async fn is_over(
             limit: PAGE_DEFAULT,
         });
         let wait_ms = TTL_MS;
-        match context.read(Ask::Watch(Watch { what, wait_ms })).await {
+        match context
+            .read(ClientRequest::Watch(Watch { what, wait_ms }))
+            .await
+        {
             Ok(Reply::Events { page, .. }) => {
                 *since = Some(page.upto);
                 if page.is_cut || page.transitions.iter().any(ends) {

@@ -1,8 +1,8 @@
 //! Requests that may wait: claims and conversions.
 
-use crate::context::{Context, Decided, decided, refused};
+use crate::context::{AnswerWithToken, Context, decided, refused};
 use crate::handlers::lock_bodies;
-use crate::response::problem::{Answered, Problem};
+use crate::response::problem::{HandlerResult, Problem};
 use crate::state::gateway::Call;
 use std::time::Duration;
 use tenure_core::base::ids::TicketId;
@@ -18,7 +18,7 @@ impl Context {
     /// The first answer of the log to a request that may wait. For a short time the client may have
     /// closed its end of the connection and still get the answer. After that the connection must be
     /// open.
-    pub(crate) async fn first(&self, call: &mut Call<'_>) -> Result<Decided, Problem> {
+    pub(crate) async fn first(&self, call: &mut Call<'_>) -> Result<AnswerWithToken, Problem> {
         if let Some(first) = clock::timeout(AT_ONCE, decided(call)).await {
             return first;
         }
@@ -31,11 +31,11 @@ impl Context {
     pub(crate) async fn wait_for(
         &self,
         mut call: Call<'_>,
-        first: Decided,
+        first: AnswerWithToken,
         wait_ms: u64,
         (is_kept, is_async): (bool, bool),
         warnings: Vec<String>,
-    ) -> Answered {
+    ) -> HandlerResult {
         let (ticket, position, slot) = match first {
             (Answer::Queued { ticket, position }, _, slot) => (ticket, Some(position), slot),
             (Answer::Offered { ticket }, _, slot) => (ticket, None, slot),
@@ -68,7 +68,10 @@ impl Context {
 }
 
 /// The answer that ends the wait for `ticket`.
-pub(crate) async fn last(call: &mut Call<'_>, ticket: TicketId) -> Result<Decided, Problem> {
+pub(crate) async fn last(
+    call: &mut Call<'_>,
+    ticket: TicketId,
+) -> Result<AnswerWithToken, Problem> {
     loop {
         match decided(call).await? {
             (Answer::Queued { ticket: same, .. } | Answer::Offered { ticket: same }, ..) => {
@@ -82,10 +85,10 @@ pub(crate) async fn last(call: &mut Call<'_>, ticket: TicketId) -> Result<Decide
 /// The response to a claim that has ended its wait. `warnings` are for a client that got the lock.
 pub(crate) fn end(
     context: &Context,
-    (answer, held, slot): Decided,
+    (answer, held, slot): AnswerWithToken,
     position: Option<u64>,
     warnings: Vec<String>,
-) -> Answered {
+) -> HandlerResult {
     match (answer, held) {
         (Answer::Granted(grant), Some((token, item))) => {
             let found = (location(context, &grant), item.as_deref());

@@ -2,13 +2,13 @@
 
 use crate::context::{Context, refused, unexpected};
 use crate::response::document::{documents, ok, tagged};
-use crate::response::problem::{Answered, Problem, refuse_if};
+use crate::response::problem::{HandlerResult, Problem, refuse_if};
 use crate::transport::body::Response;
 use serde::Serialize;
 use tenure_core::base::ids::Slot;
 use tenure_core::base::time::ClusterTime;
-use tenure_core::config::{Change, ConfigVersion, Shared};
-use tenure_core::node::input::{Admin, Ask, Query};
+use tenure_core::config::{Change, ConfigVersion, SharedConfig};
+use tenure_core::node::input::{Admin, ClientRequest, Query};
 use tenure_core::node::output::Reply;
 use tenure_core::protocol::answer::Answer;
 use tenure_core::protocol::command::Configure;
@@ -42,7 +42,7 @@ impl Context {
     pub(crate) async fn read_config(
         &self,
         is_stale: bool,
-    ) -> Result<(Shared, Slot, ClusterTime), Problem> {
+    ) -> Result<(SharedConfig, Slot, ClusterTime), Problem> {
         match self.read(Query::Config.ask(is_stale)).await? {
             Reply::Config {
                 shared,
@@ -60,8 +60,8 @@ impl Context {
     pub(crate) async fn configure(
         &self,
         by: Option<String>,
-        change: impl FnOnce(&Shared) -> Result<Change, Problem>,
-    ) -> Answered {
+        change: impl FnOnce(&SharedConfig) -> Result<Change, Problem>,
+    ) -> HandlerResult {
         let (mark, slot) = self.change(by, change).await?;
         Ok(marked(mark, slot, &MarkBody::of(mark)))
     }
@@ -70,7 +70,7 @@ impl Context {
     pub(crate) async fn change(
         &self,
         by: Option<String>,
-        change: impl FnOnce(&Shared) -> Result<Change, Problem>,
+        change: impl FnOnce(&SharedConfig) -> Result<Change, Problem>,
     ) -> Result<(ConfigVersion, Slot), Problem> {
         let client = self.keyed()?;
         let expected = self.expected_change()?;
@@ -81,7 +81,7 @@ impl Context {
             by: by.unwrap_or_else(|| self.holder()),
             change,
         };
-        let ask = Ask::Admin(Admin::Configure(configure));
+        let ask = ClientRequest::Admin(Admin::Configure(configure));
         match self.decide(client, ask).await? {
             (Answer::Configured { mark }, slot) => Ok((mark, slot)),
             (answer, slot) => Err(refused(answer, slot)),

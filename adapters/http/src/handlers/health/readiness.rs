@@ -2,7 +2,7 @@
 
 use crate::context::{AppState, Context};
 use crate::handlers::health::readiness;
-use crate::request::head::Head;
+use crate::request::head::RequestHead;
 use crate::transport::request_source::Source;
 use http::Request;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ pub type OnReadiness = Box<dyn Fn(Result<(), String>, Arc<Config>) + Send + Sync
 pub(crate) async fn follow(state: Arc<AppState>, report: OnReadiness) {
     let mut config = state.config.clone();
     let (parts, ()) = Request::new(()).into_parts();
-    let head = Head::new(parts, Source::default(), TraceId::default());
+    let head = RequestHead::new(parts, Source::default(), TraceId::default());
     let context = Context::new(state, head, 0..0);
     let context = context.expect("a request without a path names no lock");
     loop {

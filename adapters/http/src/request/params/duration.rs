@@ -5,15 +5,15 @@ use super::field_spec::FieldSpec;
 use crate::request::fields::RawField;
 use crate::response::problem::Problem;
 use tenure_core::base::limits::{TTL_MS_MAX, TTL_MS_MIN, WAIT_MS_MAX};
-use tenure_core::base::values::{Span, is_longest_wait, is_unbounded, keyword, number};
+use tenure_core::base::values::{ParsedDuration, is_longest_wait, is_unbounded, keyword, number};
 
 /// How long a lock lasts.
 #[derive(Clone, Copy)]
-pub(crate) enum Lives {
+pub(crate) enum TtlParam {
     Static,
     /// As long as its connection.
     Connected,
-    For(Span),
+    For(ParsedDuration),
 }
 
 /// The duration for which a name such as `ttl_ms` stands, if the request has it.
@@ -38,7 +38,7 @@ pub(super) fn in_ms<'a>(name: &str, value: RawField<'a>) -> Result<RawField<'a>,
 pub(super) fn warning(name: &str, value: &RawField<'_>, specs: &[FieldSpec]) -> Option<String> {
     find(name, specs)?;
     let text = value.as_text()?;
-    let ms = Span::parse(&text)
+    let ms = ParsedDuration::parse(&text)
         .ok()
         .filter(|span| !span.has_unit())?
         .ms();
@@ -53,28 +53,32 @@ fn find<'a>(name: &str, specs: &'a [FieldSpec]) -> Option<&'a FieldSpec> {
     specs.iter().find(is_it)
 }
 
-pub(super) fn lives(text: &str) -> Result<Lives, String> {
-    match Span::parse(text) {
-        Ok(ttl) => within(ttl, TTL_MS_MIN, TTL_MS_MAX).map(Lives::For),
-        Err(_) if is_unbounded(text) => Ok(Lives::Static),
-        Err(_) if keyword(text) == "connection" => Ok(Lives::Connected),
+pub(super) fn lives(text: &str) -> Result<TtlParam, String> {
+    match ParsedDuration::parse(text) {
+        Ok(ttl) => within(ttl, TTL_MS_MIN, TTL_MS_MAX).map(TtlParam::For),
+        Err(_) if is_unbounded(text) => Ok(TtlParam::Static),
+        Err(_) if keyword(text) == "connection" => Ok(TtlParam::Connected),
         Err(error) => Err(format!(r#"{error}; or "none", or "connection""#)),
     }
 }
 
 /// The timeout of a wait. `forever` and `unlimited` are the longest one.
-pub(super) fn wait(text: &str) -> Result<Span, String> {
+pub(super) fn wait(text: &str) -> Result<ParsedDuration, String> {
     match is_longest_wait(text) {
-        true => Ok(Span::of_ms(WAIT_MS_MAX)),
+        true => Ok(ParsedDuration::of_ms(WAIT_MS_MAX)),
         false => at_most::<WAIT_MS_MAX>(text),
     }
 }
 
-pub(super) fn at_most<const MS_MAX: u64>(text: &str) -> Result<Span, String> {
-    within(Span::parse(text).map_err(|why| why.to_string())?, 0, MS_MAX)
+pub(super) fn at_most<const MS_MAX: u64>(text: &str) -> Result<ParsedDuration, String> {
+    within(
+        ParsedDuration::parse(text).map_err(|why| why.to_string())?,
+        0,
+        MS_MAX,
+    )
 }
 
-fn within(span: Span, min: u64, max: u64) -> Result<Span, String> {
+fn within(span: ParsedDuration, min: u64, max: u64) -> Result<ParsedDuration, String> {
     match span.ms() {
         ms if ms > max => Err(format!("{ms} ms is above the maximum of {max} ms")),
         ms if ms >= min => Ok(span),

@@ -2,18 +2,18 @@
 
 use super::field_spec::FieldSpec;
 use super::parsers::{self, mode_of};
-use crate::request::fields::{Members, RawField, string};
+use crate::request::fields::{JsonMembers, RawField, string};
 use crate::request::keys;
 use crate::response::problem::{Problem, refuse_if};
 use serde_json::value::RawValue;
 use tenure_core::protocol::key::Key;
-use tenure_core::protocol::lock_set::{Part, Parts};
+use tenure_core::protocol::lock_set::{LockSet, Part};
 
 /// The fields of each lock of a claim.
 const PART: &[&str] = &["lock", "key_values", "mode", "permits", "capacity"];
 
 /// Reads a list such as `[{"lock": "deploy/prod", "mode": "shared"}, {"key_values": {…}}, …]`.
-pub(super) fn many(field: &FieldSpec, value: RawField<'_>) -> Result<Parts, Problem> {
+pub(super) fn many(field: &FieldSpec, value: RawField<'_>) -> Result<LockSet, Problem> {
     let list = value.json(field.name(), "several locks are a list: send them as JSON")?;
     let Ok(all) = serde_json::from_str::<Vec<&RawValue>>(list.get()) else {
         let shape = r#"expected [{"lock": "deploy/prod", "mode": "shared"}, …]"#;
@@ -21,11 +21,11 @@ pub(super) fn many(field: &FieldSpec, value: RawField<'_>) -> Result<Parts, Prob
     };
     let parts: Result<Vec<Part>, Problem> =
         all.into_iter().map(|json| of_one(field, json)).collect();
-    Parts::new(parts?).map_err(|why| Problem::bad_value("all", why.to_string()))
+    LockSet::new(parts?).map_err(|why| Problem::bad_value("all", why.to_string()))
 }
 
 fn of_one(field: &FieldSpec, json: &RawValue) -> Result<Part, Problem> {
-    let Ok(Members(members)) = serde_json::from_str(json.get()) else {
+    let Ok(JsonMembers(members)) = serde_json::from_str(json.get()) else {
         let shape = r#"expected {"lock": "deploy/prod"}, or {"key_values": {…}}"#;
         return Err(Problem::bad_value("all", shape));
     };

@@ -1,7 +1,7 @@
 //! Reads the values of single fields, each with its limits.
 
 use super::field_spec::FieldSpec;
-use crate::request::fields::{Members, RawField};
+use crate::request::fields::{JsonMembers, RawField};
 use crate::request::{keys, willow_json};
 use crate::response::problem::Problem;
 use std::borrow::Cow;
@@ -160,13 +160,13 @@ pub(super) fn mode(field: &FieldSpec, value: RawField<'_>) -> Result<Mode, Probl
 
 /// The lock with which a claim for any of many locks begins.
 #[derive(Clone, Copy)]
-pub(crate) enum Pick {
+pub(crate) enum AnyOfStrategy {
     First,
     Random,
     RoundRobin,
 }
 
-impl Pick {
+impl AnyOfStrategy {
     pub(super) fn named(name: &str) -> Option<Self> {
         match &*keyword(name) {
             "first" => Some(Self::First),
@@ -232,7 +232,7 @@ pub(crate) fn selection(selector: Option<&Selector>, reserved: Option<bool>) -> 
 
 /// A text, or the text form of pairs in JSON.
 fn pairs_as_text<'a>(field: &FieldSpec, value: RawField<'a>) -> Result<Cow<'a, str>, Problem> {
-    let is_empty = |Members(members)| members.is_empty();
+    let is_empty = |JsonMembers(members)| members.is_empty();
     match value.structured() {
         Some(json) if serde_json::from_str(json.get()).is_ok_and(is_empty) => Ok("{}".into()),
         Some(json) => Ok(keys::of_pairs(field.name(), json)?.to_string().into()),
@@ -253,10 +253,10 @@ pub(super) fn address(text: &str) -> Result<String, String> {
 }
 
 /// How a request wants to share a lock: a mode, or some permits of a capacity.
-pub(crate) type Sharing = (Option<Mode>, Option<u32>, Option<u32>);
+pub(crate) type SharingParams = (Option<Mode>, Option<u32>, Option<u32>);
 
 /// The mode of a lock. The default is exclusive.
-pub(crate) fn mode_of(sharing: Sharing) -> Result<Mode, Problem> {
+pub(crate) fn mode_of(sharing: SharingParams) -> Result<Mode, Problem> {
     match sharing {
         (mode, None, None) => Ok(mode.unwrap_or(Mode::Exclusive)),
         (None, Some(n), Some(capacity)) if n <= capacity => Ok(Mode::Permits { n, capacity }),

@@ -8,14 +8,14 @@
     reason = "types and constants are called like the fields"
 )]
 
-use super::duration::{self, Lives};
+use super::duration::{self, TtlParam};
 use super::field_spec::FieldParser::{self, By, Checked, Parsed};
 use super::field_spec::ValueSyntax::{
     Bound, Digits, Flag, Json, Number, One, Pattern, Text, TextOr, Time, Ttl,
 };
 use super::field_spec::{FieldSpec, Parameter};
 use super::lock_set;
-use super::parsers::{self, Pick, ROLES};
+use super::parsers::{self, AnyOfStrategy, ROLES};
 use crate::request::fields::BODY_BYTES_MAX;
 use std::num::NonZeroU32;
 use tenure_core::base::ids::{Fence, NodeId, RequestSeq, TicketId, Version};
@@ -26,11 +26,11 @@ use tenure_core::base::limits::{
     VALUE_BYTES_MAX, WAIT_MS_MAX, ZONE_NAME_BYTES_MAX,
 };
 use tenure_core::base::token::{PublicKey, SessionText, Signature, TokenText};
-use tenure_core::base::values::{Span, bare, flag, number};
+use tenure_core::base::values::{ParsedDuration, bare, flag, number};
 use tenure_core::config::{Access, Enforcement, Role};
 use tenure_core::protocol::command::Mode;
 use tenure_core::protocol::key::Key;
-use tenure_core::protocol::lock_set::Parts;
+use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::protocol::tags::Tags;
 use tenure_core::query::{ChannelOrder, EventId, Group, ItemState, Order, Selector};
 
@@ -146,9 +146,9 @@ fields! {
     key_values: Key = By(parsers::pair_list),
         Json(PAIRS), r#"{"env":{"type":"string","value":"prod"},"shard":{"type":"u8","value":5}}"#,
         "The lock on these pairs. A value without a `type` is text: `{\"env\": \"prod\"}`.";
-    all: Parts = By(lock_set::many), Json(LOCKS), r#"[{"lock":"queue/in","mode":"shared"},{"lock":"deploy/eu"}]"#,
+    all: LockSet = By(lock_set::many), Json(LOCKS), r#"[{"lock":"queue/in","mode":"shared"},{"lock":"deploy/eu"}]"#,
         "Several locks at once, all or none. Only in JSON.";
-    any: Pick = Parsed(Pick::named, r#"expected "first", "random" or "round-robin""#), One(&["first", "random", "round-robin"]), "first",
+    any: AnyOfStrategy = Parsed(AnyOfStrategy::named, r#"expected "first", "random" or "round-robin""#), One(&["first", "random", "round-robin"]), "first",
         "Take one of several locks: the first free one, a random one, or each in turn.";
     prefix: String = PLAIN, Text(NAME_BYTES_MAX), "deploy/", "Only names that begin with this.";
     selector: Selector = SELECTOR, Text(SELECTOR_BYTES_MAX), r#"env="prod""#,
@@ -159,18 +159,18 @@ fields! {
     overlap: bool = FLAG, Flag, "true", "Lock each pair by itself, so that sets with a common pair exclude each other.";
     holder: String = By(parsers::text), Text(HOLDER_BYTES_MAX), "alice",
         "The holder's name, for people. Default: the user, or the client's IP address.";
-    ttl: Lives = Checked(duration::lives), Ttl, "60s",
+    ttl: TtlParam = Checked(duration::lives), Ttl, "60s",
         "The time until the lock ends without a renewal: 500 ms to 24 h; default `30s`. `none`: until it is released. `connection`: as long as the client reads this answer.";
-    expires: Span = Checked(duration::at_most::<FIXED_MS_MAX>), Time, "7d",
+    expires: ParsedDuration = Checked(duration::at_most::<FIXED_MS_MAX>), Time, "7d",
         "Instead of a `ttl`: the lock ends after this time, and needs no renewal.";
-    wait: Span = Checked(duration::wait), Time, "20ms", "How long to wait. Default: not at all.";
+    wait: ParsedDuration = Checked(duration::wait), Time, "20ms", "How long to wait. Default: not at all.";
     mode: Mode = By(parsers::mode), One(&["exclusive", "shared", "nl", "cr", "cw", "pr", "pw", "ex"]), "exclusive",
         "The mode of the lock. Default: `exclusive`.";
     permits: u32 = By(parsers::permits), Number(1, PERMITS_MAX as u64), "1",
         "The number of permits to take, of the lock's `capacity`. In a claim with `limits` and no `capacity`: of each limit; default: 1.";
     capacity: u32 = By(parsers::permits), Number(1, PERMITS_MAX as u64), "3", "The number of permits that the lock has.";
     r#async: bool = FLAG, Flag, "true", "Answer 202 at once if the claim has to wait.";
-    lock_delay: Span = Checked(duration::at_most::<LOCK_DELAY_MS_MAX>), Time, "5s",
+    lock_delay: ParsedDuration = Checked(duration::at_most::<LOCK_DELAY_MS_MAX>), Time, "5s",
         "How long the lock stays closed after its holder has lost it; at most 60 s.";
     priority: u8 = By(parsers::count), Number(0, PRIORITY_MAX as u64), "0",
         "The priority of the claim: each level counts as an arrival one minute earlier.";
@@ -210,7 +210,7 @@ fields! {
     by: String = By(parsers::text), Text(HOLDER_BYTES_MAX), "olga",
         "The operator's name, for people. Default: the client's IP address. Of a user it is always the user's name.";
     hard: bool = FLAG, Flag, "true", "Required, as a confirmation: the lock is taken although its holder may still rely on it.";
-    after: Span = Checked(duration::at_most::<WAIT_MS_MAX>), Time, "10m", "How long the holder has to finish; at most 24 h.";
+    after: ParsedDuration = Checked(duration::at_most::<WAIT_MS_MAX>), Time, "10m", "How long the holder has to finish; at most 24 h.";
     sort: Order = ORDER,
         Text(NAME_BYTES_MAX), "-till", "Sort by the values of these pairs, by `waiting()`, by `random(NUMBER)`, or by `round-robin(NAME)`, which begins after that lock.";
     limit: usize = By(parsers::count), Number(1, PAGE_MAX as u64), "10", "The maximum number of entries. Default: 100.";
@@ -275,7 +275,7 @@ fields! {
         "Instead of `data`: at most 16 KiB of any bytes, in hex digits.";
     replace: bool = FLAG, Flag, "true",
         "Update the last item of the channel instead of adding one. If a worker has that item, the new one follows it.";
-    delay: Span = Checked(duration::at_most::<ITEM_DELAY_MS_MAX>), Time, "10m", "The time until the item joins its channel; at most a year.";
+    delay: ParsedDuration = Checked(duration::at_most::<ITEM_DELAY_MS_MAX>), Time, "10m", "The time until the item joins its channel; at most a year.";
     attempts: Option<NonZeroU32> = Parsed(parsers::bound, "expected a number from 1, or none"), Pattern("^([1-9][0-9]*|none)$"), "3",
         "The most attempts, after which the item is kept as failed. `none`: it is retried without end. Default: 10.";
     exit_status: i32 = Parsed(parsers::exit_status, "expected a whole number of 32 bits, such as 3, or -9 for signal 9"),
@@ -288,8 +288,8 @@ fields! {
 
 variants! {
     condition: Selector = SELECTOR, labels;
-    key_ttl: Span = Parsed(|text| Span::parse(text).ok(), "expected a duration, such as 90d"), ttl;
-    invite_ttl: Span = Parsed(|text| Span::parse(text).ok(), "expected a duration, such as 1h"), ttl;
+    key_ttl: ParsedDuration = Parsed(|text| ParsedDuration::parse(text).ok(), "expected a duration, such as 90d"), ttl;
+    invite_ttl: ParsedDuration = Parsed(|text| ParsedDuration::parse(text).ok(), "expected a duration, such as 1h"), ttl;
     leader: NodeId = Parsed(parsers::node, "expected the id of a member"), to;
 }
 

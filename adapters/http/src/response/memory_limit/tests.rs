@@ -1,12 +1,12 @@
 use super::*;
-use crate::response::problem::Answered;
+use crate::response::problem::HandlerResult;
 use crate::transport::body::Body;
 use std::future::{poll_fn, ready};
 use std::pin::{Pin, pin};
 use std::task::Poll;
 
 /// Asks for an answer whose first and later versions have these sizes.
-async fn ask(limit: &AnswerLimit, zone: u32, sizes: [usize; 2]) -> Answered {
+async fn ask(limit: &ResponseMemoryLimit, zone: u32, sizes: [usize; 2]) -> HandlerResult {
     let build = |is_repeated| {
         let body = Body::from(vec![0_u8; sizes[usize::from(is_repeated)]]);
         ready(Ok(Response::new(body)))
@@ -15,7 +15,7 @@ async fn ask(limit: &AnswerLimit, zone: u32, sizes: [usize; 2]) -> Answered {
 }
 
 /// The answer, if it need not wait.
-async fn at_once(mut asked: Pin<&mut impl Future<Output = Answered>>) -> Option<Response> {
+async fn at_once(mut asked: Pin<&mut impl Future<Output = HandlerResult>>) -> Option<Response> {
     match poll_fn(|context| Poll::Ready(asked.as_mut().poll(context))).await {
         Poll::Ready(answer) => Some(answer.expect("it is not refused")),
         Poll::Pending => None,
@@ -25,7 +25,7 @@ async fn at_once(mut asked: Pin<&mut impl Future<Output = Answered>>) -> Option<
 #[test]
 fn unread_answers_fill_their_zone_first_and_never_hold_up_small_ones() {
     let ran = tenure_rt::block_on(async {
-        let limit = AnswerLimit::new();
+        let limit = ResponseMemoryLimit::new();
         let get = async |zone, size| at_once(pin!(ask(&limit, zone, [size; 2]))).await;
         let mut unread = Vec::new();
         for zone in 0..4 {
@@ -44,7 +44,7 @@ fn unread_answers_fill_their_zone_first_and_never_hold_up_small_ones() {
 #[test]
 fn an_answer_that_has_outgrown_its_room_waits_again() {
     let ran = tenure_rt::block_on(async {
-        let (limit, half) = (AnswerLimit::new(), ZONE_BYTES_MAX / 2);
+        let (limit, half) = (ResponseMemoryLimit::new(), ZONE_BYTES_MAX / 2);
         let first = ask(&limit, 0, [half; 2]).await;
         let second = ask(&limit, 0, [half; 2]).await;
         let mut grows = pin!(ask(&limit, 0, [half / 2, half + 1]));

@@ -4,7 +4,7 @@ use tenure_core::query::SessionPage;
 
 #[test]
 fn only_pages_that_were_not_taken_congest_the_gateway() {
-    let mut mail = Mail {
+    let mut mail = MailboxSender {
         shared: Arc::default(),
         batch: Vec::new(),
         is_congested: false,
@@ -26,7 +26,7 @@ fn only_pages_that_were_not_taken_congest_the_gateway() {
 #[test]
 fn only_a_call_without_a_first_reply_becomes_overdue() {
     let at = |seconds| HostTime::ZERO.plus(Duration::from_secs(seconds));
-    let mut calls = Calls::default();
+    let mut calls = PendingCalls::default();
     for (number, due) in [
         (2, Some(10)),
         (4, None),
@@ -48,7 +48,7 @@ fn only_a_call_without_a_first_reply_becomes_overdue() {
         replies,
         ..Mailbox::default()
     });
-    let overdue = |calls: &Calls| {
+    let overdue = |calls: &PendingCalls| {
         let all = calls.waiting.iter().filter(|(_, slot)| slot.is_overdue);
         all.map(|(number, _)| number).collect::<Vec<_>>()
     };

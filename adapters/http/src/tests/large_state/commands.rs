@@ -4,21 +4,21 @@ use super::CROWD;
 use super::Cost::{self, AllOverrides, Point, Sliced};
 use super::rig::tag_of;
 use super::state::{
-    LONG_MS, Large, answer, claim, claim_of, keep_alive_as_user, key, limited, open_session, proof,
-    push, request, request_as, session, set_limit, taint, ticket,
+    LONG_MS, LargeState, answer, claim, claim_of, keep_alive_as_user, key, limited, open_session,
+    proof, push, request, request_as, session, set_limit, taint, ticket,
 };
 use bytes::{Bytes, BytesMut};
 use std::collections::BTreeSet;
 use tenure_core::base::ids::{Fence, RequestId, Tag};
 use tenure_core::base::limits::DISMISSALS_MAX;
 use tenure_core::config::{Access, Change};
-use tenure_core::machine::OlderCount;
-use tenure_core::node::input::{Ask, Proof, Query, Request, Verify, Watch, Watched};
+use tenure_core::machine::OldTokenCount;
+use tenure_core::node::input::{ClientRequest, Proof, Query, Request, Verify, Watch, Watched};
 use tenure_core::node::output::Reply;
 use tenure_core::protocol::answer::{Answer, Refusal};
-use tenure_core::protocol::command::{Cause, Client, Force, Kill, Mode};
+use tenure_core::protocol::command::{Cause, Force, Kill, Mode, RetryIdentity};
 use tenure_core::protocol::key::{Key, path_prefix};
-use tenure_core::protocol::lock_set::Parts;
+use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::query::{
     ChannelOrder, EventId, EventQuery, ItemQuery, LimitQuery, Listing, Order, Paging, Scope,
     Selector,
@@ -31,13 +31,13 @@ const OF_CONNECTIONS: [u16; 3] = [opcodes::HELLO, opcodes::PING, opcodes::RESET]
 
 /// Sends each command so many times at once.
 struct Sender<'a> {
-    large: &'a mut Large,
+    large: &'a mut LargeState,
     count: usize,
     /// The numbers of the commands that were sent.
     sent: BTreeSet<u16>,
 }
 
-pub(super) fn send_all(large: &mut Large) {
+pub(super) fn send_all(large: &mut LargeState) {
     for count in [1, CROWD] {
         let sent = OF_CONNECTIONS.into();
         let mut sender = Sender { large, count, sent };
@@ -59,7 +59,7 @@ pub(super) fn send_all(large: &mut Large) {
 }
 
 /// What the host reads for `/metrics`, and after a change of the token key.
-fn read_as_host(large: &mut Large) {
+fn read_as_host(large: &mut LargeState) {
     let rig = &mut large.rig;
     let now = (rig.machine().applied(), rig.machine().stamp());
     let sample = rig.read(|it| {
@@ -69,7 +69,7 @@ fn read_as_host(large: &mut Large) {
         )
     });
     assert_eq!(sample, (10, 100));
-    let mut count = OlderCount::new(now);
+    let mut count = OldTokenCount::new(now);
     let older = (0..).find_map(|_| rig.read(|machine| count.resume(machine)));
     assert_eq!(
         older,
@@ -79,9 +79,9 @@ fn read_as_host(large: &mut Large) {
 }
 
 /// The commands that end large parts of the state.
-pub(super) fn end_all(large: &mut Large) {
+pub(super) fn end_all(large: &mut LargeState) {
     let (rig, (session, _)) = (&mut large.rig, large.session);
-    rig.fill(1, |_| Ask::RemoveLimit {
+    rig.fill(1, |_| ClientRequest::RemoveLimit {
         name: "repo".into(),
     });
     rig.check("remove a limit with many overrides", AllOverrides, 1);
@@ -92,7 +92,7 @@ pub(super) fn end_all(large: &mut Large) {
     assert_eq!(before - rig.machine().tickets_len(), super::WAITERS / 2 - 1);
     let before = rig.machine().locks_len();
     let cause = cause();
-    let kill = request_as("ops", Ask::Kill(Kill { session, cause }));
+    let kill = request_as("ops", ClientRequest::Kill(Kill { session, cause }));
     rig.ask(vec![kill; CROWD]);
     rig.check("kill a large session with limited rights", Sliced, CROWD);
     assert_eq!(rig.machine().locks_len(), before - super::LOCKS / 10);
@@ -103,7 +103,7 @@ pub(super) fn end_all(large: &mut Large) {
 }
 
 /// A user with many waiting claims is removed, and the other waiters disconnect.
-fn end_waits(large: &mut Large) {
+fn end_waits(large: &mut LargeState) {
     let rig = &mut large.rig;
     let before = rig.machine().tickets_len();
     rig.configure(&Change::RemoveUser("batch".into()));
@@ -124,8 +124,8 @@ fn cause() -> Cause {
     Cause { by, reason }
 }
 
-fn force(of: &Proof, after_ms: Option<u64>) -> Ask {
-    Ask::Force(Force {
+fn force(of: &Proof, after_ms: Option<u64>) -> ClientRequest {
+    ClientRequest::Force(Force {
         key: of.key.clone(),
         fence: of.fence,
         after_ms,
@@ -137,14 +137,14 @@ fn selector(text: &str) -> Option<Selector> {
     Some(Selector::parse(text).expect("it is a selector"))
 }
 
-fn explain(ask: Ask) -> Ask {
+fn explain(ask: ClientRequest) -> ClientRequest {
     let (ask, is_stale) = (Box::new(ask), false);
-    Ask::Explain { ask, is_stale }
+    ClientRequest::Explain { ask, is_stale }
 }
 
 /// A worker that may have none of the channels of the large state.
-fn take(order: ChannelOrder, wait_ms: u64) -> Ask {
-    let parts = Parts::next_item("jobs", selector("host != \"down\"").as_ref(), order);
+fn take(order: ChannelOrder, wait_ms: u64) -> ClientRequest {
+    let parts = LockSet::next_item("jobs", selector("host != \"down\"").as_ref(), order);
     claim_of(parts.expect("it is a queue"), wait_ms)
 }
 
@@ -176,16 +176,16 @@ const fn has_failed(reply: &Reply) -> bool {
 
 impl Sender<'_> {
     /// The requests, whose command counts as sent.
-    fn requests(&mut self, ask: impl Fn(usize) -> Ask) -> Vec<Request> {
+    fn requests(&mut self, ask: impl Fn(usize) -> ClientRequest) -> Vec<Request> {
         let (mut bytes, id) = (BytesMut::new(), RequestId::new(1));
-        ClientConnection::default().ask(id, &Client::None, &ask(0), &mut bytes);
+        ClientConnection::default().ask(id, &RetryIdentity::None, &ask(0), &mut bytes);
         let number = bytes.last_chunk().expect("a request ends with its command");
         self.sent.insert(u16::from_be_bytes(*number));
         (0..self.count).map(ask).map(request).collect()
     }
 
     /// Sends requests that concern a few records each, and must succeed.
-    fn ask(&mut self, name: &str, ask: impl Fn(usize) -> Ask) -> Vec<Reply> {
+    fn ask(&mut self, name: &str, ask: impl Fn(usize) -> ClientRequest) -> Vec<Reply> {
         let requests = self.requests(ask);
         self.ask_by(name, requests)
     }
@@ -199,7 +199,7 @@ impl Sender<'_> {
     }
 
     /// Sends requests that may take long. A single one must succeed, and a crowd goes away.
-    fn search(&mut self, name: &str, cost: Cost, ask: impl Fn(usize) -> Ask) {
+    fn search(&mut self, name: &str, cost: Cost, ask: impl Fn(usize) -> ClientRequest) {
         let requests = self.requests(ask);
         if self.count == 1 {
             let replies = self.large.rig.ask(requests);
@@ -211,7 +211,7 @@ impl Sender<'_> {
     }
 
     /// Sends requests that stay open.
-    fn open(&mut self, name: &str, cost: Cost, ask: impl Fn(usize) -> Ask) -> Vec<Tag> {
+    fn open(&mut self, name: &str, cost: Cost, ask: impl Fn(usize) -> ClientRequest) -> Vec<Tag> {
         let requests = self.requests(ask);
         let tags = self.large.rig.send(requests);
         self.large.rig.check(name, cost, self.count);
@@ -229,25 +229,25 @@ impl Sender<'_> {
     fn grants(&mut self) {
         let held = self.acquire("new", Mode::Exclusive);
         let (key, fence) = (|n: usize| held[n].key.clone(), |n: usize| held[n].fence);
-        self.ask("renew", |n| Ask::Renew {
+        self.ask("renew", |n| ClientRequest::Renew {
             proof: held[n].clone(),
             ttl_ms: None,
         });
         self.ask("verify", |n| {
-            Ask::Read(Query::Verify(Verify::fence(key(n), fence(n))))
+            ClientRequest::Read(Query::Verify(Verify::fence(key(n), fence(n))))
         });
         self.ask("write", |n| taint(key(n)));
-        self.ask("pass", |n| Ask::Pass {
+        self.ask("pass", |n| ClientRequest::Pass {
             key: key(n),
             fence: Some(fence(n)),
         });
-        let shared = |n| Parts::one(key(n), Mode::Shared);
+        let shared = |n| LockSet::one(key(n), Mode::Shared);
         self.ask("convert", |n| {
-            Ask::Convert(held[n].clone().convert(shared(n), 0))
+            ClientRequest::Convert(held[n].clone().convert(shared(n), 0))
         });
-        self.ask("release", |n| Ask::release(held[n].clone()));
+        self.ask("release", |n| ClientRequest::release(held[n].clone()));
         let held = self.acquire("permits", Mode::Permits { n: 1, capacity: 2 });
-        self.ask("resize", |n| Ask::Resize {
+        self.ask("resize", |n| ClientRequest::Resize {
             key: held[n].key.clone(),
             capacity: 3,
         });
@@ -255,7 +255,7 @@ impl Sender<'_> {
         self.ask("force", |n| force(&held[n], None));
         let count = self.count;
         let keyed = |n: usize| Request {
-            client: Client::Key(RequestId::new((count + n) as u128)),
+            client: RetryIdentity::Key(RequestId::new((count + n) as u128)),
             ..request(claim(&format!("keyed/{count}/{n}"), Mode::Exclusive, 0))
         };
         self.ask_by("acquire with a key", (0..count).map(keyed).collect());
@@ -265,7 +265,7 @@ impl Sender<'_> {
         let waits = |_| claim("busy", Mode::Exclusive, LONG_MS);
         self.ask("explain a wait", |n| explain(waits(n)));
         let queued = self.ask("wait in a long queue", waits);
-        self.ask("cancel", |n| Ask::Cancel {
+        self.ask("cancel", |n| ClientRequest::Cancel {
             ticket: ticket(&queued[n]),
         });
         let tags = self.open("wait in a long queue", Point, waits);
@@ -274,9 +274,10 @@ impl Sender<'_> {
             .rig
             .check("a waiter goes away", Point, self.count);
         let held = self.acquire("given", Mode::Exclusive);
-        let waits = |n: usize| claim_of(Parts::one(held[n].key.clone(), Mode::Exclusive), LONG_MS);
+        let waits =
+            |n: usize| claim_of(LockSet::one(held[n].key.clone(), Mode::Exclusive), LONG_MS);
         let queued = self.ask("wait", waits);
-        self.ask("transfer", |n| Ask::Transfer {
+        self.ask("transfer", |n| ClientRequest::Transfer {
             proof: held[n].clone(),
             to: ticket(&queued[n]),
         });
@@ -284,11 +285,11 @@ impl Sender<'_> {
 
     fn sessions(&mut self) {
         let (id, secret) = self.large.session;
-        self.ask("resume", |_| Ask::Resume {
+        self.ask("resume", |_| ClientRequest::Resume {
             session: id,
             secret,
         });
-        self.ask("keep a large session alive", |_| Ask::KeepAlive {
+        self.ask("keep a large session alive", |_| ClientRequest::KeepAlive {
             session: id,
         });
         let as_user = vec![keep_alive_as_user(id); self.count];
@@ -296,11 +297,11 @@ impl Sender<'_> {
         for after in [0, u64::MAX >> 2].map(Fence::new) {
             let query = Query::SessionContents { session: id, after };
             self.search("the locks of a session", Sliced, |_| {
-                Ask::Read(query.clone())
+                ClientRequest::Read(query.clone())
             });
         }
         let opened = self.ask("open a session", |n| open_session(format!("new-{n}")));
-        self.ask("close a session", |n| Ask::CloseSession {
+        self.ask("close a session", |n| ClientRequest::CloseSession {
             session: session(&opened[n]).0,
         });
         let opened = self.ask("open a session", |n| open_session(format!("new-{n}")));
@@ -308,7 +309,7 @@ impl Sender<'_> {
             session: session(&opened[n]).0,
             cause: cause(),
         };
-        self.ask("kill a session", |n| Ask::Kill(kill(n)));
+        self.ask("kill a session", |n| ClientRequest::Kill(kill(n)));
     }
 
     fn limits(&mut self) {
@@ -316,15 +317,17 @@ impl Sender<'_> {
         let held = self.ask("take a permit", |n| {
             limited(&format!("tenant={}u32", count + n), 0)
         });
-        self.ask("release a permit", |n| Ask::release(proof(&held[n])));
+        self.ask("release a permit", |n| {
+            ClientRequest::release(proof(&held[n]))
+        });
         let queued = self.ask("wait behind a limit", |_| limited("tenant=1u8", LONG_MS));
-        self.ask("cancel behind a limit", |n| Ask::Cancel {
+        self.ask("cancel behind a limit", |n| ClientRequest::Cancel {
             ticket: ticket(&queued[n]),
         });
         let set = |name: &str, n| set_limit(format!("{name}{n}"), &format!("x={n}u32"));
         self.search("set a limit", Sliced, |n| set("new", n));
         self.search("set an override", Sliced, |n| set("tenant/", n));
-        self.search("remove a limit", Sliced, |n| Ask::RemoveLimit {
+        self.search("remove a limit", Sliced, |n| ClientRequest::RemoveLimit {
             name: format!("new{n}"),
         });
     }
@@ -332,7 +335,7 @@ impl Sender<'_> {
     fn items(&mut self) {
         let queue = Key::channel("small", None).expect("it is a queue");
         let take = |_| {
-            let parts = Parts::next_item("small", None, ChannelOrder::Oldest);
+            let parts = LockSet::next_item("small", None, ChannelOrder::Oldest);
             claim_of(parts.expect("it is a queue"), 0)
         };
         let pushed = self.ask("push", |n| push("small", &format!("n={n}u32")));
@@ -341,29 +344,29 @@ impl Sender<'_> {
             other => panic!("no item: {other:?}"),
         };
         let taken = self.ask("take", take);
-        self.ask("fail", |n| Ask::FailAttempt {
+        self.ask("fail", |n| ClientRequest::FailAttempt {
             proof: proof(&taken[n]),
         });
-        self.ask("retry", |n| Ask::RetryItem {
+        self.ask("retry", |n| ClientRequest::RetryItem {
             queue: queue.clone(),
             item: item_of(&pushed[n]),
         });
-        self.ask("drop", |n| Ask::DropItem {
+        self.ask("drop", |n| ClientRequest::DropItem {
             queue: queue.clone(),
             item: item_of(&pushed[n]),
         });
         let pushed = self.ask("push", |n| push("small", &format!("n={n}u32")));
         let taken = self.ask("take", take);
-        self.ask("fail", |n| Ask::FailAttempt {
+        self.ask("fail", |n| ClientRequest::FailAttempt {
             proof: proof(&taken[n]),
         });
-        self.ask("drop failed", |n| Ask::DropFailedItem {
+        self.ask("drop failed", |n| ClientRequest::DropFailedItem {
             queue: queue.clone(),
             item: item_of(&pushed[n]),
         });
         self.ask("push", |n| push("small", &format!("n={n}u32")));
         let taken = self.ask("take", take);
-        self.ask("done", |n| Ask::Complete {
+        self.ask("done", |n| ClientRequest::Complete {
             proof: proof(&taken[n]),
         });
     }
@@ -383,26 +386,26 @@ impl Sender<'_> {
         self.large.rig.replies_to(&workers);
         let held = self.ask("take a permit", |n| limited(&format!("tenant={n}u64"), 0));
         self.ask("release a permit beside workers", |n| {
-            Ask::release(proof(&held[n]))
+            ClientRequest::release(proof(&held[n]))
         });
         self.ask("push to workers", |n| {
             push("jobs", &format!("host=\"{count}\", n={n}u32"))
         });
         let taken = self.large.rig.replies_to(&workers);
-        self.ask("done in a large queue", |n| Ask::Complete {
+        self.ask("done in a large queue", |n| ClientRequest::Complete {
             proof: proof(&taken[n]),
         });
     }
 
     fn reads(&mut self) {
         let ticket = self.large.ticket;
-        self.ask("servers", |_| Ask::Servers);
-        self.ask("authenticate", |_| Ask::Me);
+        self.ask("servers", |_| ClientRequest::Servers);
+        self.ask("authenticate", |_| ClientRequest::Me);
         self.search("position", Sliced, |_| {
-            Ask::Read(Query::Position { ticket })
+            ClientRequest::Read(Query::Position { ticket })
         });
         for name in ["path/1", "busy", "{_limits=1u32, pool=1u8}"] {
-            let inspect = |_| Ask::Read(Query::Inspect { key: key(name) });
+            let inspect = |_| ClientRequest::Read(Query::Inspect { key: key(name) });
             self.ask(&format!("inspect {name}"), inspect);
         }
     }
@@ -464,7 +467,7 @@ impl Sender<'_> {
             ),
         ] {
             self.search(&format!("list {name}"), Sliced, |_| {
-                Ask::Read(query.clone())
+                ClientRequest::Read(query.clone())
             });
         }
     }
@@ -472,7 +475,7 @@ impl Sender<'_> {
     /// Watchers wait, while a crowd causes other events. Then all get theirs at once.
     fn watches(&mut self) {
         let (count, wait_ms) = (self.count, LONG_MS);
-        let watch = |what| Ask::Watch(Watch { what, wait_ms });
+        let watch = |what| ClientRequest::Watch(Watch { what, wait_ms });
         let rare = format!("{{rare={count}u32}}");
         let scopes = [Scope::Lock(key(&rare)), rare_locks()];
         let [of_one, of_many] = scopes.map(|of| {
@@ -494,7 +497,7 @@ impl Sender<'_> {
             claim(&format!("noise/{count}/{n}"), Mode::Exclusive, 0)
         });
         rig.fill(1, |_| claim(&rare, Mode::Exclusive, 0));
-        rig.fill(1, |_| Ask::Cancel { ticket: first });
+        rig.fill(1, |_| ClientRequest::Cancel { ticket: first });
         for reply in rig.replies_to(&[of_one, of_many, of_queue].concat()) {
             let has_news = match &reply {
                 Reply::Events { page, .. } => page.transitions.len() == 1,

@@ -12,7 +12,7 @@ use tenure_core::config::Config;
 use tenure_core::machine::Machine;
 use tenure_core::node::input::{Input, Request};
 use tenure_core::node::output::{Output, Reply};
-use tenure_core::node::{Limits, Node, Violation};
+use tenure_core::node::{Node, NodeLimits, Violation};
 
 /// A crowd whose requests take long goes away after this many rounds.
 const CROWD_PATIENCE: usize = 20;
@@ -38,7 +38,7 @@ pub(super) const fn tag_of(conn: u64) -> Tag {
 }
 
 impl Rig {
-    pub(super) fn new(limits: Limits) -> Self {
+    pub(super) fn new(limits: NodeLimits) -> Self {
         let now = HostTime::ZERO;
         let mut rig = Self {
             node: boot(&config(1), now).with_limits(limits),

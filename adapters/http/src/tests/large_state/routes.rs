@@ -2,7 +2,7 @@
 
 use super::CROWD;
 use super::Cost::{self, Point, Sliced};
-use super::state::{LONG_MS, Large, claim, ticket};
+use super::state::{LONG_MS, LargeState, claim, ticket};
 use crate::api::route_lookup::find;
 use crate::api::routes::OPERATIONS;
 use crate::context::WAIT_MARGIN;
@@ -15,7 +15,7 @@ use tenure_core::base::time::HostTime;
 use tenure_core::node::input::{Input, Request};
 use tenure_core::node::output::Output;
 use tenure_core::protocol::command::Mode;
-use tenure_host::Steps;
+use tenure_host::NodeInterface;
 use tenure_rt::lock;
 
 /// Calls that succeed in this order. A name in angle brackets is a member of an earlier answer.
@@ -124,11 +124,11 @@ const CALLS: &[(Cost, &str)] = &[
 
 /// Answers the requests of a host from the large state, and records them.
 struct Relay {
-    large: Arc<Mutex<Large>>,
+    large: Arc<Mutex<LargeState>>,
     asked: Arc<Mutex<Vec<Request>>>,
 }
 
-impl Steps for Relay {
+impl NodeInterface for Relay {
     fn step(&mut self, _: HostTime, input: Input, out: &mut Vec<Output>) {
         let rig = &mut lock(&self.large).rig;
         if let Input::Request { tag, mut request } = input {
@@ -150,9 +150,9 @@ impl Steps for Relay {
 
 /// The members of earlier answers.
 #[derive(Default)]
-struct Known(BTreeMap<String, String>);
+struct Placeholders(BTreeMap<String, String>);
 
-impl Known {
+impl Placeholders {
     fn fill_in(&self, text: &str) -> String {
         let fill = |text: String, (name, value): (&String, &String)| {
             text.replace(&format!("<{name}>"), value)
@@ -171,7 +171,7 @@ impl Known {
 }
 
 /// Makes a call, and returns the ID of its operation.
-async fn call(world: &World, known: &mut Known, line: &str) -> Result<&'static str, String> {
+async fn call(world: &World, known: &mut Placeholders, line: &str) -> Result<&'static str, String> {
     let line = known.fill_in(line);
     let (method, address) = line.split_once(' ').expect("it has both");
     let method: Method = method.parse().expect("it is a method");
@@ -191,13 +191,13 @@ async fn call(world: &World, known: &mut Known, line: &str) -> Result<&'static s
     Ok(operation.id)
 }
 
-pub(super) fn send_all(large: &Arc<Mutex<Large>>) {
+pub(super) fn send_all(large: &Arc<Mutex<LargeState>>) {
     let asked = Arc::<Mutex<Vec<Request>>>::default();
     let relay = Relay {
         large: Arc::clone(large),
         asked: Arc::clone(&asked),
     };
-    let (mut known, mut called) = (Known::default(), BTreeSet::new());
+    let (mut known, mut called) = (Placeholders::default(), BTreeSet::new());
     known
         .0
         .insert("last".into(), lock(large).ticket.to_string());

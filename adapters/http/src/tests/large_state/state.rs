@@ -7,19 +7,19 @@ use std::num::NonZeroU32;
 use std::ops::Range;
 use tenure_core::base::ids::{RequestSeq, SessionId, TicketId, TraceId, ZoneId};
 use tenure_core::config::{Change, KeyHash, Principal, Right, UserQuota, Verb};
-use tenure_core::node::Limits;
-use tenure_core::node::input::{Admin, Ask, Proof, Request, Timing, Token};
+use tenure_core::node::NodeLimits;
+use tenure_core::node::input::{Admin, ClientRequest, Proof, Request, RequestTiming, Token};
 use tenure_core::node::output::Reply;
 use tenure_core::protocol::answer::Answer;
-use tenure_core::protocol::command::{Acquire, Client, Configure, Life, Mode, Write};
+use tenure_core::protocol::command::{Acquire, Configure, Lifetime, Mode, RetryIdentity, Write};
 use tenure_core::protocol::key::{Key, locks_named};
-use tenure_core::protocol::lock_set::Parts;
+use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::protocol::tags::Tags;
 use tenure_core::query::Group;
 
 /// Nothing ends by itself during the test.
 pub(super) const LONG_MS: u64 = 3_600_000;
-const LEASE: Life = Life::Lease { ttl_ms: LONG_MS };
+const LEASE: Lifetime = Lifetime::Lease { ttl_ms: LONG_MS };
 
 /// | records | |
 /// |---|---|
@@ -28,7 +28,7 @@ const LEASE: Life = Life::Lease { ttl_ms: LONG_MS };
 /// | waiters | half for `busy`, a quarter of the user `batch` for a lock each, a quarter behind the limit `tenant` |
 /// | channels of `jobs` | a third each behind `tenant`, tainted, and with `host="down"` |
 /// | limits | half are overrides of `repo` |
-pub(super) struct Large {
+pub(super) struct LargeState {
     pub(super) rig: Rig,
     /// The session with many locks, and its secret.
     pub(super) session: (SessionId, Token),
@@ -46,36 +46,36 @@ pub(super) fn key(text: &str) -> Key {
     Key::from_text(text).expect("it is a key")
 }
 
-pub(super) fn request(ask: Ask) -> Request {
+pub(super) fn request(ask: ClientRequest) -> Request {
     Request {
         zone: ZoneId::default(),
         principal: Principal::Local,
         on_behalf_of: None,
-        client: Client::None,
+        client: RetryIdentity::None,
         trace: TraceId::default(),
         from: None,
         claimant: None,
-        timing: Timing::default(),
+        timing: RequestTiming::default(),
         ask,
     }
 }
 
-pub(super) fn claim_of(parts: Parts, wait_ms: u64) -> Ask {
+pub(super) fn claim_of(parts: LockSet, wait_ms: u64) -> ClientRequest {
     let claim = Acquire::of(parts, LEASE);
-    Ask::Acquire(Acquire { wait_ms, ..claim })
+    ClientRequest::Acquire(Acquire { wait_ms, ..claim })
 }
 
-pub(super) fn claim(name: &str, mode: Mode, wait_ms: u64) -> Ask {
-    claim_of(Parts::one(key(name), mode), wait_ms)
+pub(super) fn claim(name: &str, mode: Mode, wait_ms: u64) -> ClientRequest {
+    claim_of(LockSet::one(key(name), mode), wait_ms)
 }
 
 /// A claim for the limits that apply to these pairs.
-pub(super) fn limited(pairs: &str, wait_ms: u64) -> Ask {
+pub(super) fn limited(pairs: &str, wait_ms: u64) -> ClientRequest {
     claim(&format!("{{_limits=1u32, {pairs}}}"), Mode::Shared, wait_ms)
 }
 
-pub(super) fn open_session(identifier: String) -> Ask {
-    Ask::OpenSession {
+pub(super) fn open_session(identifier: String) -> ClientRequest {
+    ClientRequest::OpenSession {
         ttl_ms: LONG_MS,
         identifier: identifier.into(),
         threads: true,
@@ -83,8 +83,8 @@ pub(super) fn open_session(identifier: String) -> Ask {
     }
 }
 
-pub(super) fn push(queue: &str, pairs: &str) -> Ask {
-    Ask::Push {
+pub(super) fn push(queue: &str, pairs: &str) -> ClientRequest {
+    ClientRequest::Push {
         channel: key(&format!("{{_queue=\"{queue}\", {pairs}}}")),
         data: Bytes::new(),
         replace: false,
@@ -95,18 +95,18 @@ pub(super) fn push(queue: &str, pairs: &str) -> Ask {
     }
 }
 
-pub(super) fn taint(key: Key) -> Ask {
+pub(super) fn taint(key: Key) -> ClientRequest {
     let taints = Some(Tags::from_text("{frozen=1u8}").expect("they are tags"));
     let write = Box::new(Write {
         taints,
         ..Write::on(key)
     });
-    Ask::Write { write, proof: None }
+    ClientRequest::Write { write, proof: None }
 }
 
-pub(super) fn set_limit(name: String, group: &str) -> Ask {
+pub(super) fn set_limit(name: String, group: &str) -> ClientRequest {
     let (group, max) = (Group::from_text(group).expect("it is a group"), Some(1));
-    Ask::SetLimit { name, group, max }
+    ClientRequest::SetLimit { name, group, max }
 }
 
 pub(super) fn answer(reply: &Reply) -> &Answer {
@@ -165,7 +165,7 @@ impl Rig {
         replies.pop().expect("there is one")
     }
 
-    pub(super) fn fill(&mut self, count: usize, ask: impl Fn(usize) -> Ask) -> Reply {
+    pub(super) fn fill(&mut self, count: usize, ask: impl Fn(usize) -> ClientRequest) -> Reply {
         self.fill_by((count, CROWD), |n| request(ask(n)))
     }
 
@@ -173,20 +173,20 @@ impl Rig {
         let expect = self.machine().shared().mark().change;
         self.fill(1, |_| {
             let (by, change) = (String::new(), change.clone());
-            Ask::Admin(Admin::Configure(Configure { expect, by, change }))
+            ClientRequest::Admin(Admin::Configure(Configure { expect, by, change }))
         });
     }
 
     fn fill_session(&mut self, id: SessionId) {
         const BATCH: usize = 100;
         self.fill_by((LOCKS / 10, BATCH), |n| {
-            let parts = Parts::one(key(&format!("held/{n}")), Mode::Exclusive);
-            let client = Client::Session {
+            let parts = LockSet::one(key(&format!("held/{n}")), Mode::Exclusive);
+            let client = RetryIdentity::Session {
                 id,
                 seq: RequestSeq::new(n as u64 + 1),
                 done_through: RequestSeq::new((n - n % BATCH) as u64),
             };
-            let ask = Ask::Acquire(Acquire::of(parts, Life::Session));
+            let ask = ClientRequest::Acquire(Acquire::of(parts, Lifetime::Session));
             Request {
                 client,
                 ..request(ask)
@@ -252,7 +252,7 @@ fn add_user((user, verb, locks): (&str, Verb, &str)) -> Change {
     }
 }
 
-pub(super) fn request_as(user: &str, ask: Ask) -> Request {
+pub(super) fn request_as(user: &str, ask: ClientRequest) -> Request {
     Request {
         principal: Principal::Key(KeyHash::of(user)),
         ..request(ask)
@@ -261,12 +261,12 @@ pub(super) fn request_as(user: &str, ask: Ask) -> Request {
 
 /// A keep-alive of the user `ci`.
 pub(super) fn keep_alive_as_user(session: SessionId) -> Request {
-    request_as("ci", Ask::KeepAlive { session })
+    request_as("ci", ClientRequest::KeepAlive { session })
 }
 
-impl Large {
+impl LargeState {
     pub(super) fn new() -> Self {
-        let mut limits = Limits::default();
+        let mut limits = NodeLimits::default();
         // The test adds items to a queue of the largest size.
         limits.machine.queue_items *= 2;
         let mut rig = Rig::new(limits);

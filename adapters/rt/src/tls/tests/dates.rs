@@ -2,8 +2,8 @@
 
 use super::authority;
 use crate::clock;
-use crate::tls::OwnCertificate;
-use crate::tls::verifier::{Believed, Clients, ServerVerifier};
+use crate::tls::LocalCertificate;
+use crate::tls::verifier::{ClientVerifier, ServerVerifier, TrustedAuthorities};
 use rustls::client::danger::ServerCertVerifier as _;
 use rustls::pki_types::{ServerName, UnixTime};
 use rustls::server::danger::ClientCertVerifier as _;
@@ -27,7 +27,7 @@ fn is_valid(pair: &CertifiedKey, at: Duration) -> bool {
 
 #[test]
 fn a_certificate_is_renewed_daily_and_lasts_sixty_days() {
-    let server = OwnCertificate::server(&authority(1), Vec::new()).expect("the key is good");
+    let server = LocalCertificate::server(&authority(1), Vec::new()).expect("the key is good");
     let (first, today) = (server.0.now(), clock::since_1970());
     assert!(Arc::ptr_eq(&first, &server.0.at(today + 23 * HOUR)));
     assert!(is_valid(&first, today - 23 * HOUR) && is_valid(&first, today + 59 * DAY));
@@ -43,10 +43,10 @@ fn a_certificate_is_renewed_daily_and_lasts_sixty_days() {
 #[test]
 fn servers_accept_each_other_when_one_clock_says_1970() {
     let ours = authority(1);
-    let server = OwnCertificate::server(&ours, Vec::new()).expect("the key is good");
-    let dials = ServerVerifier(Believed::Own(ours.clone()));
-    let listens = Clients {
-        believed: Believed::Own(ours),
+    let server = LocalCertificate::server(&ours, Vec::new()).expect("the key is good");
+    let dials = ServerVerifier(TrustedAuthorities::Own(ours.clone()));
+    let listens = ClientVerifier {
+        believed: TrustedAuthorities::Own(ours),
         only_servers: true,
     };
     let name = ServerName::try_from("tenure.internal").expect("it is a name");

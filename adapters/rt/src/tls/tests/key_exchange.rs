@@ -1,8 +1,8 @@
 //! The groups of the key exchange.
 
 use super::authority;
-use crate::tls::verifier::{Believed, ServerVerifier};
-use crate::tls::{Connector, Given, OwnCertificate, Port, TlsAcceptor};
+use crate::tls::verifier::{ServerVerifier, TrustedAuthorities};
+use crate::tls::{Connector, LocalCertificate, OperatorCerts, Port, TlsAcceptor};
 use rustls::crypto::CryptoProvider;
 use rustls::crypto::aws_lc_rs::{default_provider, kx_group};
 use rustls::{ClientConfig, ClientConnection, NamedGroup, ServerConnection};
@@ -10,8 +10,8 @@ use std::sync::Arc;
 
 /// The group that a server chooses for this client. None if it refuses the client.
 fn chosen(client: Arc<ClientConfig>) -> Option<NamedGroup> {
-    let server = OwnCertificate::server(&authority(1), Vec::new()).expect("the key is good");
-    let acceptor = TlsAcceptor::new(&server, &Given::default(), Port::Clients);
+    let server = LocalCertificate::server(&authority(1), Vec::new()).expect("the key is good");
+    let acceptor = TlsAcceptor::new(&server, &OperatorCerts::default(), Port::Clients);
     let mut server = ServerConnection::new(acceptor.config).expect("it is complete");
     let name = "tenure.internal".try_into().expect("it is a name");
     let mut client = ClientConnection::new(client, name).expect("it is complete");
@@ -41,7 +41,9 @@ fn keys_are_exchanged_by_three_groups_and_own_clients_resist_quantum_computers()
             .with_safe_default_protocol_versions()
             .expect("the group is one of TLS 1.3")
             .dangerous()
-            .with_custom_certificate_verifier(Arc::new(ServerVerifier(Believed::Named(ours))))
+            .with_custom_certificate_verifier(Arc::new(ServerVerifier(TrustedAuthorities::Named(
+                ours,
+            ))))
             .with_no_client_auth();
         assert_eq!(chosen(Arc::new(client)), is_spoken.then(|| group.name()));
     }

@@ -3,7 +3,7 @@
 use super::{authority, listen_with, meet};
 use crate::net::{Dialer, OnLoopback};
 use crate::tls::peer_identity::CertificateChecker;
-use crate::tls::{Connector, Given, GivenError, PeerIdentity, Port, User};
+use crate::tls::{AuthenticatedUser, CertError, Connector, OperatorCerts, PeerIdentity, Port};
 use crate::{block_on, clock};
 use rcgen::{
     BasicConstraints, CertificateParams, CertificateRevocationListParams, DnType,
@@ -16,7 +16,7 @@ use std::time::Duration;
 mod files;
 
 /// The certificate authority of a company.
-struct Company {
+struct CompanyCa {
     issuer: Issuer<'static, KeyPair>,
     pem: String,
 }
@@ -27,7 +27,7 @@ struct Pair {
     key: KeyPair,
 }
 
-impl Company {
+impl CompanyCa {
     fn new(name: &str) -> Self {
         Self::below(name, None)
     }
@@ -95,7 +95,7 @@ impl Company {
 }
 
 /// The identity that a server assigns to the owner of this certificate.
-fn user(pair: &Pair, given: &Given) -> User {
+fn user(pair: &Pair, given: &OperatorCerts) -> AuthenticatedUser {
     let met = block_on(async {
         let ours = authority(1);
         let (certificate, key) = (pair.certificate.pem(), pair.key.serialize_pem());
@@ -109,11 +109,11 @@ fn user(pair: &Pair, given: &Given) -> User {
 
 #[test]
 fn a_client_certificate_names_a_user_while_an_authority_is_believed() {
-    let (ours, theirs) = (Company::new("ours"), Company::new("theirs"));
-    let given = Given::default();
+    let (ours, theirs) = (CompanyCa::new("ours"), CompanyCa::new("theirs"));
+    let given = OperatorCerts::default();
     let web = ours.sign(|_| {});
     let refused = |user| match user {
-        User::Refused(why) => why.to_string(),
+        AuthenticatedUser::Refused(why) => why.to_string(),
         user => panic!("{user:?}"),
     };
     assert_eq!(
@@ -121,7 +121,7 @@ fn a_client_certificate_names_a_user_while_an_authority_is_believed() {
         "no configured CA signed the certificate of web"
     );
     given.believe(ours.pem.as_bytes(), b"").expect("it is one");
-    assert_eq!(user(&web, &given), User::Certified("cert:web"));
+    assert_eq!(user(&web, &given), AuthenticatedUser::Certified("cert:web"));
     let spiffe = "spiffe://prod/ns/web/sa/cart";
     let cart = ours.sign(|params| {
         let uri = spiffe.try_into().expect("it is ASCII");
@@ -132,7 +132,7 @@ fn a_client_certificate_names_a_user_while_an_authority_is_believed() {
     });
     assert_eq!(
         user(&cart, &given),
-        User::Certified("cert:spiffe://prod/ns/web/sa/cart")
+        AuthenticatedUser::Certified("cert:spiffe://prod/ns/web/sa/cart")
     );
     let stranger = theirs.sign(|_| {});
     assert!(refused(user(&stranger, &given)).contains("no configured CA"));
@@ -154,8 +154,8 @@ fn a_client_certificate_names_a_user_while_an_authority_is_believed() {
 
 #[test]
 fn what_a_certificate_is_worth_changes_while_its_connection_lasts() {
-    let ours = Company::new("ours");
-    let given = Given::default();
+    let ours = CompanyCa::new("ours");
+    let given = OperatorCerts::default();
     let believe = |revoked: &str| {
         let believed = given.believe(ours.pem.as_bytes(), revoked.as_bytes());
         believed.expect("they are files");
@@ -171,22 +171,22 @@ fn what_a_certificate_is_worth_changes_while_its_connection_lasts() {
         given: given.clone(),
     };
     let caller = PeerIdentity::of(Some(&chain), handshake, &checker);
-    assert_eq!(caller.user(), User::Certified("cert:web"));
+    assert_eq!(caller.user(), AuthenticatedUser::Certified("cert:web"));
     believe("");
-    assert_eq!(caller.user(), User::Certified("cert:web"));
+    assert_eq!(caller.user(), AuthenticatedUser::Certified("cert:web"));
     believe(&ours.revoked());
-    assert!(matches!(caller.user(), User::Refused(_)));
+    assert!(matches!(caller.user(), AuthenticatedUser::Refused(_)));
     believe("");
-    assert_eq!(caller.user(), User::Certified("cert:web"));
+    assert_eq!(caller.user(), AuthenticatedUser::Certified("cert:web"));
     given.believe(b"", b"").expect("nothing is believed");
-    assert!(matches!(caller.user(), User::Refused(_)));
+    assert!(matches!(caller.user(), AuthenticatedUser::Refused(_)));
 }
 
 /// A tool renews a certificate of eight hours shortly before its end, and a person one of a year.
 #[test]
 fn a_certificate_ends_soon_in_its_last_quarter_or_month() {
-    let ours = Company::new("ours");
-    let given = Given::default();
+    let ours = CompanyCa::new("ours");
+    let given = OperatorCerts::default();
     let hours = |hours: u64| Duration::from_secs(hours * 3_600);
     let now = date_time_ymd(1970, 1, 1) + clock::since_1970();
     for (valid, left, is_soon) in [
@@ -210,9 +210,9 @@ fn a_certificate_ends_soon_in_its_last_quarter_or_month() {
 
 #[test]
 fn a_pair_is_served_only_if_it_matches() {
-    let ours = Company::new("ours");
+    let ours = CompanyCa::new("ours");
     let (first, second) = (ours.sign(|_| {}), ours.sign(|_| {}));
-    let given = Given::default();
+    let given = OperatorCerts::default();
     let (certificate, key) = (first.certificate.pem(), first.key.serialize_pem());
     given
         .serve(certificate.as_bytes(), key.as_bytes())
@@ -220,10 +220,10 @@ fn a_pair_is_served_only_if_it_matches() {
     let served = given.pair().expect("it is served");
     assert!(given.ends().expect("it ends") > clock::since_1970());
     let other = second.key.serialize_pem();
-    let cases: [(&str, &str, GivenError); 3] = [
-        (&certificate, &other, GivenError::NoPair),
-        (&certificate, &certificate, GivenError::NoKey),
-        ("", &key, GivenError::NoCertificate),
+    let cases: [(&str, &str, CertError); 3] = [
+        (&certificate, &other, CertError::NoPair),
+        (&certificate, &certificate, CertError::NoKey),
+        ("", &key, CertError::NoCertificate),
     ];
     for (certificate, key, wanted) in cases {
         let refused = given.serve(certificate.as_bytes(), key.as_bytes());
@@ -235,7 +235,7 @@ fn a_pair_is_served_only_if_it_matches() {
     }
     assert_eq!(
         given.believe(b"nothing", b""),
-        Err(GivenError::NoCertificate)
+        Err(CertError::NoCertificate)
     );
-    assert_eq!(given.believe(b"", b"nothing"), Err(GivenError::NoList));
+    assert_eq!(given.believe(b"", b"nothing"), Err(CertError::NoList));
 }

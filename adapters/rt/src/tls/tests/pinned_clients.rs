@@ -3,7 +3,7 @@
 use super::{authority, listen, meet};
 use crate::block_on;
 use crate::net::{Dialer, OnLoopback};
-use crate::tls::{Connector, Enrolled, Port, User};
+use crate::tls::{AuthenticatedUser, Connector, PinnedCertificate, Port};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 use std::time::Duration;
@@ -13,7 +13,8 @@ use tenure_core::config::KeyHash;
 fn a_certificate_of_a_user_proves_a_hash_that_no_api_key_has() {
     let ours = authority(1);
     let id = ours.id().to_string();
-    let new = || Enrolled::new("ci", &id, Duration::from_hours(1)).expect("it is complete");
+    let new =
+        || PinnedCertificate::new("ci", &id, Duration::from_hours(1)).expect("it is complete");
     let (first, second) = (new(), new());
     assert_ne!(first.hash, second.hash);
     assert!(first.hash.names(&id));
@@ -26,7 +27,7 @@ fn a_certificate_of_a_user_proves_a_hash_that_no_api_key_has() {
     block_on(async {
         let (taken, _) = meet(listen(&ours, Port::Http).await, dialer.clone()).await;
         let user = taken.expect("it is let in").caller().user();
-        assert_eq!(user, User::Enrolled(first.hash));
+        assert_eq!(user, AuthenticatedUser::Enrolled(first.hash));
         let (taken, _) = meet(listen(&ours, Port::Peers).await, dialer).await;
         assert!(taken.is_err(), "a user is no server");
     })

@@ -2,11 +2,11 @@
 
 use super::{authority, listen, meet, say};
 use crate::net::{Dialer, OnLoopback};
-use crate::tls::{Authorities, Connector, OwnCertificate, Port, User};
+use crate::tls::{AuthenticatedUser, Authorities, Connector, LocalCertificate, Port};
 use crate::{block_on, clock};
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, UnixTime};
-use tenure_core::node::{Second, Secrets};
+use tenure_core::node::{SecondKeyRole, Secrets};
 use webpki::{EndEntityCert, KeyUsage, anchor_from_trusted_cert};
 
 const OLD: [u8; 32] = [1; 32];
@@ -14,12 +14,12 @@ const NEW: [u8; 32] = [2; 32];
 
 /// After the first step: the old key signs, and the new one is accepted.
 fn added() -> Secrets {
-    Secrets::new(OLD).accepting(Second::New, NEW)
+    Secrets::new(OLD).accepting(SecondKeyRole::New, NEW)
 }
 
 /// After the second step: the new key signs, and the old one is accepted.
 fn swapped() -> Secrets {
-    Secrets::new(NEW).accepting(Second::Old, OLD)
+    Secrets::new(NEW).accepting(SecondKeyRole::Old, OLD)
 }
 
 fn of(secrets: &Secrets) -> Authorities {
@@ -38,7 +38,8 @@ fn servers_and_clients_of_neighbouring_steps_know_each_other() {
     block_on(async {
         for (one, next) in steps.iter().zip(&steps[1..]) {
             for (server, caller) in [(one, next), (next, one)] {
-                let me = OwnCertificate::server(&of(caller), Vec::new()).expect("the key is good");
+                let me =
+                    LocalCertificate::server(&of(caller), Vec::new()).expect("the key is good");
                 assert!(is_met(server, Port::Peers, Connector::within(&me)).await);
             }
             // An API key names one authority, which all servers can prove between two steps.
@@ -61,13 +62,13 @@ fn servers_and_clients_of_neighbouring_steps_know_each_other() {
 fn the_old_key_proves_nothing_after_the_rotation() {
     block_on(async {
         let (old, new) = (of(&added()), of(&Secrets::new(NEW)));
-        let root = OwnCertificate::root(&old).expect("the key is good");
+        let root = LocalCertificate::root(&old).expect("the key is good");
         let dialer = Dialer::with(Connector::within(&root), OnLoopback::Tls);
         let (taken, _) = meet(listen(&new, Port::Clients).await, dialer).await;
         let user = taken.expect("it may authenticate later").caller().user();
-        assert!(matches!(user, User::Refused(_)), "{user:?}");
+        assert!(matches!(user, AuthenticatedUser::Refused(_)), "{user:?}");
 
-        let server = OwnCertificate::server(&old, Vec::new()).expect("the key is good");
+        let server = LocalCertificate::server(&old, Vec::new()).expect("the key is good");
         let to_new = Connector::new(new.id(), Some(&server));
         assert!(!is_met(&Secrets::new(NEW), Port::Peers, to_new).await);
         let client = Connector::new(new.id(), None);
@@ -80,7 +81,7 @@ fn the_old_key_proves_nothing_after_the_rotation() {
 fn a_connection_outlives_a_rotation_and_proves_what_its_key_is_worth() {
     block_on(async {
         let (ours, theirs) = (authority(1), authority(1));
-        let root = OwnCertificate::root(&theirs).expect("the key is good");
+        let root = LocalCertificate::root(&theirs).expect("the key is good");
         let dialer = Dialer::with(Connector::within(&root), OnLoopback::Tls);
         let (taken, dialed) = meet(listen(&ours, Port::Clients).await, dialer).await;
         let (mut taken, mut dialed) = (taken.expect("it is let in"), dialed.expect("it is"));
@@ -88,16 +89,22 @@ fn a_connection_outlives_a_rotation_and_proves_what_its_key_is_worth() {
             for authorities in [&ours, &theirs] {
                 authorities.replace(&step).expect("the keys are good");
             }
-            assert_eq!(taken.caller().user(), User::Root);
-            assert_eq!(dialed.caller().user(), User::Server);
+            assert_eq!(taken.caller().user(), AuthenticatedUser::Root);
+            assert_eq!(dialed.caller().user(), AuthenticatedUser::Server);
             say(&mut dialed, &mut taken, "still here").await;
         }
         // Each end judges the other one by its own keys.
         ours.replace(&Secrets::new(NEW)).expect("the key is good");
-        assert!(matches!(taken.caller().user(), User::Refused(_)));
-        assert_eq!(dialed.caller().user(), User::Server);
+        assert!(matches!(
+            taken.caller().user(),
+            AuthenticatedUser::Refused(_)
+        ));
+        assert_eq!(dialed.caller().user(), AuthenticatedUser::Server);
         theirs.replace(&Secrets::new(NEW)).expect("the key is good");
-        assert!(matches!(dialed.caller().user(), User::Refused(_)));
+        assert!(matches!(
+            dialed.caller().user(),
+            AuthenticatedUser::Refused(_)
+        ));
         say(&mut taken, &mut dialed, "still here").await;
     })
     .expect("there is a runtime");
@@ -116,7 +123,7 @@ fn a_file_with_one_authority_is_enough_and_the_old_one_ends_with_its_key() {
         (&swapped(), true, true),
         (&new, false, true),
     ] {
-        let identity = OwnCertificate::server(&of(server), Vec::new()).expect("the key is good");
+        let identity = LocalCertificate::server(&of(server), Vec::new()).expect("the key is good");
         let chain = identity.0.now().cert.clone();
         for (files, is_good) in [(&before[..], trusts_before), (&after[..], trusts_after)] {
             for file in files {

@@ -1,6 +1,6 @@
 //! The document that the webhook posts (`docs/DEPLOYING.md`).
 
-use crate::notify::state::{Stage, State};
+use crate::notify::state::{ServerState, Stage};
 use serde::Serialize;
 use std::time::Duration;
 use tenure_core::config::Member;
@@ -10,7 +10,7 @@ const QUORUM_ONLY: &str = "this is a quorum-only server, which serves no clients
 
 /// A message without its number.
 #[derive(Debug, Eq, PartialEq, Serialize)]
-pub(super) struct Body {
+pub(super) struct WebhookBody {
     cluster: String,
     member: u64,
     addresses: Addresses,
@@ -38,16 +38,16 @@ struct Zone {
 }
 
 #[derive(Serialize)]
-struct Numbered<'b> {
+struct NumberedBody<'b> {
     #[serde(flatten)]
-    body: &'b Body,
+    body: &'b WebhookBody,
     sequence: u64,
 }
 
-impl Body {
+impl WebhookBody {
     /// None until the server has opened its data. The addresses of `own` count if the
     /// configuration does not have this server.
-    pub(super) fn of(state: &State, own: &Member, every: Duration) -> Option<Self> {
+    pub(super) fn of(state: &ServerState, own: &Member, every: Duration) -> Option<Self> {
         let (config, incarnation, boot) = state.identity()?;
         let shared = config.shared();
         let member = shared.member(config.me()).unwrap_or(own);
@@ -79,7 +79,7 @@ impl Body {
 
     /// The message with this number.
     pub(super) fn json(&self, sequence: u64) -> String {
-        let numbered = Numbered {
+        let numbered = NumberedBody {
             body: self,
             sequence,
         };

@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{env, fs, io};
 use tenure_core::base::values::bare;
-use tenure_http::client::{Ask, post_json};
+use tenure_http::client::{HttpRequest, post_json};
 use tenure_rt::clock;
 use tenure_rt::net::{Dialer, OnLoopback};
-use tenure_rt::tls::{Connector, OutsideError, is_foreign};
+use tenure_rt::tls::{Connector, ExternalTlsError, is_foreign};
 
 /// How long an attempt may take, from the lookup of the host to the status of the answer.
 const ATTEMPT_PATIENCE: Duration = Duration::from_secs(5);
@@ -35,7 +35,7 @@ pub enum WebhookError {
     NoAuthorities,
     /// The host is not suitable for TLS.
     #[error("the URL is invalid: {0}")]
-    Host(OutsideError),
+    Host(ExternalTlsError),
     /// The system provides no thread.
     #[error(transparent)]
     System(#[from] io::Error),
@@ -68,10 +68,10 @@ impl Endpoint {
     pub(super) async fn post(&self, json: &str) -> Result<(), String> {
         let token = token(&self.webhook).map_err(|error| error.to_string())?;
         let url = self.webhook.url();
-        let ask = Ask {
+        let ask = HttpRequest {
             method: "POST",
             api_key: token.as_deref(),
-            ..Ask::get(url.target())
+            ..HttpRequest::get(url.target())
         };
         let posted = async {
             let address = url.address().to_string();
@@ -118,8 +118,8 @@ fn connector(webhook: &Webhook) -> Result<Connector, WebhookError> {
     // Editors may have added a byte order mark.
     let pem = pem.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&pem);
     Connector::to_host(webhook.url().address().host(), pem).map_err(|error| match error {
-        OutsideError::Host => WebhookError::Host(error),
-        OutsideError::Authorities(_) => invalid(io::Error::other(error)),
+        ExternalTlsError::Host => WebhookError::Host(error),
+        ExternalTlsError::Authorities(_) => invalid(io::Error::other(error)),
     })
 }
 

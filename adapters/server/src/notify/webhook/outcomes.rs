@@ -25,7 +25,7 @@ pub(crate) static POSTED: LazyLock<IntCounterVec> = LazyLock::new(|| {
 });
 
 /// What the log has said about the webhook.
-pub(super) struct Outcomes {
+pub(super) struct WebhookOutcomes {
     /// The host and the port. The rest of the URL may contain a secret.
     receiver: String,
     warned_at: Option<HostTime>,
@@ -35,7 +35,7 @@ pub(super) struct Outcomes {
     is_failing: bool,
 }
 
-impl Outcomes {
+impl WebhookOutcomes {
     pub(super) const fn new(receiver: String) -> Self {
         Self {
             receiver,

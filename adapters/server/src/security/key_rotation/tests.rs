@@ -1,26 +1,26 @@
-use super::{Rotation, is_outvoted};
-use crate::security::Security;
+use super::{KeyRotation, is_outvoted};
+use crate::security::ServerTls;
 use crate::settings::Settings;
 use crate::token_key;
 use std::path::Path;
 use std::time::Duration;
 use tenure_core::base::ids::{ClusterId, NodeId};
 use tenure_core::config::{Config, Member};
-use tenure_core::node::{Second, Secrets};
+use tenure_core::node::{SecondKeyRole, Secrets};
 use tenure_host::{NodeSender, publish};
-use tenure_http::Keyrings;
+use tenure_http::SharedKeyring;
 use tenure_rt::block_on;
-use tenure_rt::tls::{Authorities, Given};
+use tenure_rt::tls::{Authorities, OperatorCerts};
 
 const OLD: [u8; 32] = [1; 32];
 const NEW: [u8; 32] = [2; 32];
 
 fn added() -> Secrets {
-    Secrets::new(OLD).accepting(Second::New, NEW)
+    Secrets::new(OLD).accepting(SecondKeyRole::New, NEW)
 }
 
 fn swapped() -> Secrets {
-    Secrets::new(NEW).accepting(Second::Old, OLD)
+    Secrets::new(NEW).accepting(SecondKeyRole::Old, OLD)
 }
 
 /// The first of some servers with these secrets. The others have no address for HTTP, so they cannot
@@ -30,7 +30,7 @@ fn first_of(
     data: &Path,
     secrets: &Secrets,
     sender: &NodeSender,
-) -> (Rotation, Keyrings) {
+) -> (KeyRotation, SharedKeyring) {
     let mut settings = Settings::dev(data, 7600);
     settings.look_every = Duration::ZERO;
     let members = (1..=servers).map(|number| Member {
@@ -40,10 +40,15 @@ fn first_of(
     });
     let config = Config::new(ClusterId([1; 16]), NodeId::new(1), members.collect());
     let config = config.expect("it is right");
-    let security = Security::new(secrets, &config.members()[0], true, Given::default());
+    let security = ServerTls::new(
+        secrets,
+        &config.members()[0],
+        true,
+        OperatorCerts::default(),
+    );
     let security = security.expect("the key is good");
     let (_, published) = publish(config);
-    Rotation::new(&settings, (secrets, &security), &published, sender)
+    KeyRotation::new(&settings, (secrets, &security), &published, sender)
 }
 
 /// Keys are named by letters here. The first one signs.

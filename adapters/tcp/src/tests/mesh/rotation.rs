@@ -3,13 +3,13 @@
 use super::{Server, config, start_by};
 use crate::tests::{listen, test};
 use tenure_core::config::Config;
-use tenure_core::node::{Second, Secrets};
+use tenure_core::node::{SecondKeyRole, Secrets};
 use tenure_rt::net::{Dialer, Listener, OnLoopback};
-use tenure_rt::tls::{Authorities, Connector, Given, OwnCertificate, Port, TlsAcceptor};
+use tenure_rt::tls::{Authorities, Connector, LocalCertificate, OperatorCerts, Port, TlsAcceptor};
 
 fn start(authorities: &Authorities, config: &Config, listener: Listener) -> Server {
-    let me = OwnCertificate::server(authorities, Vec::new()).expect("the key is good");
-    let acceptor = TlsAcceptor::new(&me, &Given::default(), Port::Peers);
+    let me = LocalCertificate::server(authorities, Vec::new()).expect("the key is good");
+    let acceptor = TlsAcceptor::new(&me, &OperatorCerts::default(), Port::Peers);
     let dialer = Dialer::with(Connector::within(&me), OnLoopback::Tls);
     let listener = listener.with_tls(Some(acceptor));
     let incarnation = 100 + config.me().get();
@@ -37,8 +37,8 @@ fn a_connection_that_was_made_by_the_old_key_ends_when_that_is_dropped() {
         one.wait_for("2 said 5", 1).await;
         two.wait_for("1 said 5", 1).await;
         let steps = [
-            Secrets::new(old).accepting(Second::New, new),
-            Secrets::new(new).accepting(Second::Old, old),
+            Secrets::new(old).accepting(SecondKeyRole::New, new),
+            Secrets::new(new).accepting(SecondKeyRole::Old, old),
             Secrets::new(new),
         ];
         for step in &steps {

@@ -1,11 +1,11 @@
 use crate::base::ids::{Ballot, Boot, ClusterId, Epoch, Fence, NodeId};
 use crate::base::level::Level;
 use crate::base::time::ClusterTime;
-use crate::config::{Member, Shared};
+use crate::config::{Member, SharedConfig};
 use crate::entry::{Entry, EntryKind};
 use crate::machine::tests::World;
-use crate::machine::{Machine, Origin};
-use crate::protocol::log_codec::{self, Notice};
+use crate::machine::{LogPosition, Machine};
+use crate::protocol::log_codec::{self, LevelNotice};
 use alloc::vec::Vec;
 use core::time::Duration;
 
@@ -15,7 +15,7 @@ fn cluster(level: Level) -> Machine {
         node: NodeId::new(node),
         ..Member::default()
     };
-    let shared = Shared::genesis(ClusterId([7; 16]), [1, 2, 3].map(member).into());
+    let shared = SharedConfig::genesis(ClusterId([7; 16]), [1, 2, 3].map(member).into());
     let mut machine = Machine::new().in_cluster(shared.unwrap());
     lead(&mut machine, 1, level);
     machine
@@ -31,7 +31,7 @@ fn apply(machine: &mut Machine, entry: &Entry) {
     machine.apply(machine.applied().next(), entry, &mut Vec::new());
 }
 
-fn say(machine: &mut Machine, notice: Notice) {
+fn say(machine: &mut Machine, notice: LevelNotice) {
     let bytes = log_codec::encode_notice(notice);
     assert!(
         log_codec::decode_header(&bytes).is_err(),
@@ -45,16 +45,16 @@ fn say(machine: &mut Machine, notice: Notice) {
 
 fn knows(machine: &mut Machine, node: u64, level: u16) {
     let (node, boot) = (NodeId::new(node), Boot::new(7));
-    say(machine, Notice::Knows { node, boot, level });
+    say(machine, LevelNotice::Knows { node, boot, level });
 }
 
 fn stored(machine: &mut Machine, node: u64) {
     let (node, level) = (NodeId::new(node), Level::LATEST.get());
-    say(machine, Notice::Stored { node, level });
+    say(machine, LevelNotice::Stored { node, level });
 }
 
 /// The leader's next step, if that is the running start of the third server.
-fn next(machine: &Machine, third: u64) -> Option<Notice> {
+fn next(machine: &Machine, third: u64) -> Option<LevelNotice> {
     machine.next_upgrade_step(|node, boot| node != NodeId::new(3) || boot == Boot::new(third))
 }
 
@@ -69,17 +69,21 @@ fn a_cluster_rises_once_all_members_know_the_level_and_have_stored_it() {
         knows(&mut machine, 3, level);
         assert_eq!(next(&machine, 8), None, "it may have gone back");
         assert_eq!(machine.level_to_store(), None);
-        assert_eq!(next(&machine, 7), Some(Notice::Store { level }));
-        say(&mut machine, Notice::Store { level });
+        assert_eq!(next(&machine, 7), Some(LevelNotice::Store { level }));
+        say(&mut machine, LevelNotice::Store { level });
         assert_eq!(machine.level_to_store(), Some(Level::LATEST));
         (1..=2).for_each(|node| stored(&mut machine, node));
         assert_eq!(next(&machine, 7), None, "the third has not stored it");
         knows(&mut machine, 3, level);
-        assert_eq!(next(&machine, 7), Some(Notice::Store { level }), "again");
+        assert_eq!(
+            next(&machine, 7),
+            Some(LevelNotice::Store { level }),
+            "again"
+        );
         stored(&mut machine, 3);
-        assert_eq!(next(&machine, 7), Some(Notice::Rise { level }));
+        assert_eq!(next(&machine, 7), Some(LevelNotice::Rise { level }));
         assert_eq!(machine.level(), before);
-        say(&mut machine, Notice::Rise { level });
+        say(&mut machine, LevelNotice::Rise { level });
         assert_eq!((machine.level(), next(&machine, 7)), (Level::LATEST, None));
     }
 }
@@ -88,8 +92,8 @@ fn a_cluster_rises_once_all_members_know_the_level_and_have_stored_it() {
 fn a_rise_to_level_2_stores_nothing() {
     let mut machine = cluster(Level::FIRST);
     (1..=3).for_each(|node| knows(&mut machine, node, if node == 3 { 2 } else { 3 }));
-    assert_eq!(next(&machine, 7), Some(Notice::Rise { level: 2 }));
-    say(&mut machine, Notice::Rise { level: 2 });
+    assert_eq!(next(&machine, 7), Some(LevelNotice::Rise { level: 2 }));
+    say(&mut machine, LevelNotice::Rise { level: 2 });
     assert_eq!((machine.level_to_store(), next(&machine, 7)), (None, None));
 }
 
@@ -102,9 +106,9 @@ fn an_unknown_level_is_noticed_in_a_rise_and_in_a_founding() {
     let start = Entry::leader_start(by, ClusterTime::ZERO, &note.into());
     let mut machine = cluster(Level::LATEST);
     apply(&mut machine, &start);
-    say(&mut machine, Notice::Store { level });
+    say(&mut machine, LevelNotice::Store { level });
     assert_eq!(machine.unknown_level(), None, "a newer server only leads");
-    say(&mut machine, Notice::Rise { level });
+    say(&mut machine, LevelNotice::Rise { level });
     assert_eq!(machine.unknown_level(), Some(level));
     let mut founded = Machine::new();
     apply(&mut founded, &start);
@@ -128,7 +132,7 @@ fn a_cluster_that_is_founded_again_repeats_no_session() {
         let floor = Fence::floor_at(Duration::from_micros(1_800_000_000_000_000 + micros));
         let mut machine = Machine::new();
         machine.on_start_note(&log_codec::encode_start(floor, level));
-        machine.session_id(Origin::after(machine.applied()))
+        machine.session_id(LogPosition::after(machine.applied()))
     };
     let ids = [0, 1, 999_999, 1_000_000].map(|micros| first_session(micros, Level::LATEST));
     assert!(ids.is_sorted_by(|one, next| one < next), "{ids:?}");

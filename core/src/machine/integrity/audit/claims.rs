@@ -1,27 +1,28 @@
 //! Invariants of claims: grants, waiting claims, and the locks that they share.
 
-use super::{Checked, must};
+use super::{AuditResult, must};
 use crate::base::limits::{CLAIM_KEYS_MAX, CLAIM_LIMITS_MAX};
 use crate::base::time::ClusterTime;
 use crate::collections::table::Ref;
-use crate::machine::store::Tabled;
-use crate::machine::store::holder_counts::{Conversions, HolderCounts, PackedMode};
+use crate::machine::store::TableRecord;
+use crate::machine::store::holder_counts::{ConversionCounts, HolderCounts, PackedMode};
 use crate::machine::store::records::{
-    Expiry, Grant, GrantState, Hold, Lock, Outcome, Requester, Ticket, TicketAction, WaitQueue,
+    Expiry, Grant, GrantState, Hold, Lock, RequestOutcome, Requester, Ticket, TicketAction,
+    WaitQueue,
 };
-use crate::machine::{Machine, Origin};
-use crate::protocol::command::{Life, Mode};
+use crate::machine::{LogPosition, Machine};
+use crate::protocol::command::{Lifetime, Mode};
 use alloc::vec::Vec;
 
 /// The keys of one claim, while they are checked in order.
 #[derive(Default)]
-struct Keys<'a> {
+struct KeyOrderCheck<'a> {
     last: Option<&'a [u8]>,
     count: usize,
 }
 
-impl<'a> Keys<'a> {
-    fn take(&mut self, key: &'a [u8]) -> Checked {
+impl<'a> KeyOrderCheck<'a> {
+    fn take(&mut self, key: &'a [u8]) -> AuditResult {
         must(self.last < Some(key), "a claim has each key once, in order")?;
         self.last = Some(key);
         self.count += 1;
@@ -31,7 +32,7 @@ impl<'a> Keys<'a> {
 }
 
 impl Machine {
-    pub(super) fn audit_locks(&self) -> Checked {
+    pub(super) fn audit_locks(&self) -> AuditResult {
         let mut holder_counts = Vec::new();
         for (at, lock) in self.locks.iter() {
             must(
@@ -51,7 +52,7 @@ impl Machine {
     }
 
     /// Recounts the holders of a lock and the claims that it is offered to.
-    fn audit_holder_counts(&self, lock: &Lock) -> Checked {
+    fn audit_holder_counts(&self, lock: &Lock) -> AuditResult {
         let held = self.grants.holders(lock);
         let held = held.map(|(_, hold)| (hold.packed_mode, None));
         let offered = self.waiters(lock).filter(|(ticket, _)| ticket.offered);
@@ -87,7 +88,7 @@ impl Machine {
         must(again == *counts, "the holders of a shared lock are counted")
     }
 
-    fn audit_queue(&self, at: Ref<Lock>, lock: &Lock) -> Checked {
+    fn audit_queue(&self, at: Ref<Lock>, lock: &Lock) -> AuditResult {
         let Some(queue_at) = lock.queue else {
             return Ok(());
         };
@@ -104,7 +105,7 @@ impl Machine {
         )
     }
 
-    fn audit_queue_entries(&self, queue_at: Ref<WaitQueue>, queue: &WaitQueue) -> Checked {
+    fn audit_queue_entries(&self, queue_at: Ref<WaitQueue>, queue: &WaitQueue) -> AuditResult {
         let mut offered = 0;
         for (ticket, entry) in self.entries_in(queue) {
             must(
@@ -125,8 +126,8 @@ impl Machine {
 
     /// Checks that every claim that converts holds the lock, and that none waits for a claim behind
     /// it.
-    fn audit_conversions(&self, queue: &WaitQueue) -> Checked {
-        let mut before = Conversions::default();
+    fn audit_conversions(&self, queue: &WaitQueue) -> AuditResult {
+        let mut before = ConversionCounts::default();
         for (ticket, entry) in self.entries_in(queue) {
             let converts = ticket.converts();
             let held = converts.and_then(|grant| self.grants.packed_mode_of(grant, queue.lock));
@@ -149,9 +150,9 @@ impl Machine {
         must(before == queue.conversions, "conversions are counted")
     }
 
-    pub(super) fn audit_grants(&self) -> Checked {
+    pub(super) fn audit_grants(&self) -> AuditResult {
         for (_, grant) in self.grants.iter() {
-            let mut keys = Keys::default();
+            let mut keys = KeyOrderCheck::default();
             for (_, hold) in self.grants.holds_of(grant) {
                 let lock = self.locks.at(hold.lock);
                 must(lock.zone == grant.zone, "a grant holds in its own zone")?;
@@ -185,7 +186,7 @@ impl Machine {
     }
 
     /// Checks that a session has at most one re-entrant grant of a lock.
-    fn audit_entries(&self, grant: &Grant) -> Checked {
+    fn audit_entries(&self, grant: &Grant) -> AuditResult {
         if grant.entered == 0 {
             return Ok(());
         }
@@ -206,7 +207,7 @@ impl Machine {
     }
 
     /// Checks that keep-alives report every revoked grant of a session.
-    fn audit_revoked(&self, grant: &Grant) -> Checked {
+    fn audit_revoked(&self, grant: &Grant) -> AuditResult {
         let is_told = |at| self.sessions.at(at).taken.contains(&grant.fence);
         must(
             grant.revoked_until().is_none() || grant.session().is_none_or(is_told),
@@ -214,12 +215,12 @@ impl Machine {
         )
     }
 
-    pub(super) fn audit_tickets(&self) -> Checked {
+    pub(super) fn audit_tickets(&self) -> AuditResult {
         let mut waits = 0;
         for (at, ticket) in self.tickets.iter() {
             self.audit_ticket(at, ticket)?;
             must(
-                ticket.id < Origin::after(self.applied).ticket(),
+                ticket.id < LogPosition::after(self.applied).ticket(),
                 "a ticket was made by an applied slot",
             )?;
             self.audit_action(ticket)?;
@@ -233,7 +234,7 @@ impl Machine {
                 if let Some(answer) = answer {
                     waits += 1;
                     must(
-                        matches!(answer.outcome, Outcome::Waits(waits) if waits == at),
+                        matches!(answer.outcome, RequestOutcome::Waits(waits) if waits == at),
                         "a retry finds its ticket",
                     )?;
                 }
@@ -241,7 +242,7 @@ impl Machine {
         }
         let sessions = self.sessions.iter();
         let answers = sessions.flat_map(|(_, session)| &session.answers);
-        let told = answers.filter(|answer| matches!(answer.outcome, Outcome::Waits(_)));
+        let told = answers.filter(|answer| matches!(answer.outcome, RequestOutcome::Waits(_)));
         must(told.count() == waits, "a retry finds a ticket that waits")?;
         let listed = self.tickets.iter();
         let listed = listed.map(|(at, _)| self.keys_wanted(at)).sum::<usize>();
@@ -251,7 +252,7 @@ impl Machine {
         )
     }
 
-    fn audit_action(&self, ticket: &Ticket) -> Checked {
+    fn audit_action(&self, ticket: &Ticket) -> AuditResult {
         let (life, reentrant) = match &ticket.action {
             TicketAction::Take(options) => (options.life, options.reentrant),
             TicketAction::Convert(grant) => {
@@ -268,11 +269,11 @@ impl Machine {
             }
         };
         must(
-            life != Life::Session || ticket.session().is_some(),
+            life != Lifetime::Session || ticket.session().is_some(),
             "a session lock is asked for by its session",
         )?;
         must(
-            life == Life::Session || !reentrant,
+            life == Lifetime::Session || !reentrant,
             "only a lock that lives with its session is re-entrant",
         )?;
         let mut shares = self.wanted_by(ticket).map(|wanted| wanted.packed_mode);
@@ -283,7 +284,7 @@ impl Machine {
     }
 
     /// Checks the locks that a claim for any left when it was offered one of them.
-    fn audit_others(&self, ticket: &Ticket) -> Checked {
+    fn audit_others(&self, ticket: &Ticket) -> AuditResult {
         let callers = ticket.callers.as_ref();
         let others = callers.map_or(&[][..], |callers| &callers.others);
         let is_chosen = ticket.options().is_some_and(|options| !options.any);
@@ -301,8 +302,8 @@ impl Machine {
         )
     }
 
-    fn audit_ticket(&self, at: Ref<Ticket>, ticket: &Ticket) -> Checked {
-        let mut keys = Keys::default();
+    fn audit_ticket(&self, at: Ref<Ticket>, ticket: &Ticket) -> AuditResult {
+        let mut keys = KeyOrderCheck::default();
         for (_, entry) in self.queues.entries_of(ticket) {
             let queue = self.queues.at(entry.queue);
             let lock = self.locks.at(queue.lock);

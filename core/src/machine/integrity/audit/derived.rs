@@ -1,14 +1,14 @@
 //! Invariants of derived data: indexes, rings, lists, timers and counts. Only a bug in this program
 //! can break them, so they are not checked for a machine that was just built from a snapshot.
 
-use super::{Checked, must};
+use super::{AuditResult, must};
 use crate::base::ids::Fence;
 use crate::machine::Machine;
-use crate::machine::store::Tabled;
+use crate::machine::store::TableRecord;
 use crate::machine::store::records::Hold;
 
 impl Machine {
-    pub(super) fn audit_made(&self) -> Checked {
+    pub(super) fn audit_made(&self) -> AuditResult {
         must(self.locks.is_sound(|_| false), "a lock is found by its key")?;
         self.grants.audit()?;
         self.queues.audit(&self.tickets)?;
@@ -24,7 +24,7 @@ impl Machine {
         self.audit_user_counts()
     }
 
-    fn audit_rings(&self) -> Checked {
+    fn audit_rings(&self) -> AuditResult {
         let mut held = 0;
         for (at, lock) in self.locks.iter() {
             let mut fence = Fence::default();
@@ -56,7 +56,7 @@ impl Machine {
         self.audit_session_rings()
     }
 
-    fn audit_session_rings(&self) -> Checked {
+    fn audit_session_rings(&self) -> AuditResult {
         let mut listed = 0;
         for (at, session) in self.sessions.iter() {
             let mut fence = Fence::default();
@@ -72,7 +72,7 @@ impl Machine {
         must(owned.count() == listed, "a session lists all its grants")
     }
 
-    fn audit_queues(&self) -> Checked {
+    fn audit_queues(&self) -> AuditResult {
         let mut listed = 0;
         for (_, queue) in self.queues.iter() {
             let queue_keys = self.entries_in(queue).map(|(ticket, _)| ticket.queue_key());

@@ -1,21 +1,21 @@
 //! Invariants of limits, work queues, and the claims for them.
 
-use super::{Checked, must};
-use crate::machine::execute::indirect_claims::Resolved;
+use super::{AuditResult, must};
+use crate::machine::execute::indirect_claims::ResolvedLocks;
 use crate::machine::store::holder_counts::PackedMode;
 use crate::machine::store::records::Ticket;
-use crate::machine::work_queue::{Item, ItemState, Search};
-use crate::machine::{Machine, Origin};
+use crate::machine::work_queue::{ChannelSearch, Item, ItemState};
+use crate::machine::{LogPosition, Machine};
 use crate::protocol::command::Mode;
 use crate::protocol::key::{KeyKind, is_counter};
-use crate::protocol::worker_request::Take;
+use crate::protocol::worker_request::WorkerRequest;
 use alloc::vec::Vec;
 
 impl Machine {
-    pub(super) fn audit_items(&self) -> Checked {
+    pub(super) fn audit_items(&self) -> AuditResult {
         for (at, item) in self.items.iter() {
             let is_past = item.id.get().max(item.turn).max(item.resumed)
-                < Origin::after(self.applied).packed();
+                < LogPosition::after(self.applied).packed();
             must(is_past && item.turn > 0, "an item came by an applied slot")?;
             let channel = item.channel.as_bytes();
             let is_first = self.items.first_of(item.zone, channel) == Some(at);
@@ -32,7 +32,7 @@ impl Machine {
     }
 
     /// Checks how the locks of limits and work queues are held and waited for.
-    pub(super) fn audit_managed_locks(&self) -> Checked {
+    pub(super) fn audit_managed_locks(&self) -> AuditResult {
         for (_, lock) in self.locks.iter() {
             let is_sound = match KeyKind::of(&lock.key) {
                 KeyKind::Plain => true,
@@ -51,7 +51,7 @@ impl Machine {
         Ok(())
     }
 
-    pub(super) fn audit_asked(&self, ticket: &Ticket) -> Checked {
+    pub(super) fn audit_asked(&self, ticket: &Ticket) -> AuditResult {
         let Some(asked) = ticket.asked() else {
             let is_plain = |key| KeyKind::of(key) == KeyKind::Plain;
             let are_plain = self.locks_wanted(ticket).all(is_plain);
@@ -59,7 +59,7 @@ impl Machine {
         };
         let is_sound = asked.indirect().is_some_and(|own| match own.key.permits() {
             Some(_) => own.mode == Mode::Shared && own.key.kind() == KeyKind::Limited,
-            None => own.mode == Mode::Exclusive && Take::of(&own.key).is_some(),
+            None => own.mode == Mode::Exclusive && WorkerRequest::of(&own.key).is_some(),
         });
         let others = asked.iter().filter(|it| it.key.kind() != KeyKind::Plain);
         let is_plain = !ticket.wants_any() && !ticket.is_reentrant();
@@ -88,7 +88,7 @@ impl Machine {
     }
 
     /// Checks that searches skip the channel of an item only for a reason.
-    fn audit_marks(&self, item: &Item) -> Checked {
+    fn audit_marks(&self, item: &Item) -> AuditResult {
         let (zone, channel) = (item.zone, item.channel.as_bytes());
         let kinds = self.items.kinds_in(zone).iter();
         for kind in kinds.filter(|kind| kind.workers.queue() == item.channel.queue()) {
@@ -109,7 +109,7 @@ impl Machine {
     }
 
     /// Checks that no claim for limits and no worker waits for what it could have.
-    pub(super) fn audit_indirect_waits(&self) -> Checked {
+    pub(super) fn audit_indirect_waits(&self) -> AuditResult {
         for (_, item) in self.items.iter() {
             self.audit_marks(item)?;
         }
@@ -121,8 +121,8 @@ impl Machine {
                 front.filter(|it| !self.reviews.is_pending((it.zone, it.queue_key()), lock));
             if let Some(claim) = front.and_then(|ticket| Some((ticket, ticket.asked()?))) {
                 let is_free = matches!(
-                    self.resolve_ticket(claim, &mut Search::unlimited()),
-                    Ok(Resolved::Free { .. })
+                    self.resolve_ticket(claim, &mut ChannelSearch::unlimited()),
+                    Ok(ResolvedLocks::Free { .. })
                 );
                 must(!is_free, "a waiting indirect claim is blocked")?;
             }

@@ -1,12 +1,12 @@
 //! What holds of users.
 
-use super::{Checked, must};
+use super::{AuditResult, must};
 use crate::collections::table::Ref;
 use crate::machine::Machine;
 use crate::machine::store::records::User;
 
 impl Machine {
-    pub(super) fn audit_users(&self) -> Checked {
+    pub(super) fn audit_users(&self) -> AuditResult {
         for (_, user) in self.users.iter() {
             must(user.locks > 0, "a user without locks has no record")?;
             must(!user.name.is_empty(), "a user has a name")?;
@@ -23,7 +23,7 @@ impl Machine {
         )
     }
 
-    pub(super) fn audit_user_counts(&self) -> Checked {
+    pub(super) fn audit_user_counts(&self) -> AuditResult {
         let all = self.locks_by_user();
         for (at, user) in self.users.iter() {
             let own = all.iter().filter(|(of, _)| *of == Some(at));

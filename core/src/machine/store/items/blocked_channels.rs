@@ -5,12 +5,12 @@
 //! closes it again. If many groups have to be opened at once, that is noted, and done in steps before
 //! the zone's next search.
 
-use super::ready_channels::Ready;
+use super::ready_channels::ReadyChannels;
 use super::{Items, WorkQueue};
 use crate::base::hash::hash64;
 use crate::base::ids::ZoneId;
 use crate::collections::table::Ref;
-use crate::machine::integrity::audit::{Checked, must};
+use crate::machine::integrity::audit::{AuditResult, must};
 use crate::machine::limit::{hash_of_counted, hash_of_limit};
 use crate::machine::store::queue_key::QueueKey;
 use crate::machine::work_queue::Item;
@@ -20,7 +20,7 @@ use alloc::vec::Vec;
 
 /// The workers for which a lock has room.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub(in crate::machine) enum Room {
+pub(in crate::machine) enum LockAvailability {
     None,
     /// Those that came before the claim which waits for the lock.
     Before(QueueKey),
@@ -34,13 +34,13 @@ pub(in crate::machine) struct ChannelGroup {
     pub(in crate::machine) queue: Box<str>,
     pub(in crate::machine) blocker: Key,
     /// It is at least the room that the lock has, unless a [`Reopening`] is pending. The group is open if
-    /// this is [`Room::All`].
-    pub(in crate::machine) room: Room,
+    /// this is [`LockAvailability::All`].
+    pub(in crate::machine) room: LockAvailability,
 }
 
 /// The groups of a limit that a change concerns.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub(in crate::machine) enum Scope {
+pub(in crate::machine) enum ReopenScope {
     /// The channels leave all groups, because they may count in other counters.
     Dissolve,
     /// All groups are opened.
@@ -55,7 +55,7 @@ pub(in crate::machine) struct Reopening {
     pub(in crate::machine) zone: ZoneId,
     /// The hash of the limit's name. Its overrides have the same.
     pub(in crate::machine) limit: u64,
-    pub(in crate::machine) scope: Scope,
+    pub(in crate::machine) scope: ReopenScope,
 }
 
 /// A group in the index of all: its zone, the hash of its limit, whether it is open, the hash of its
@@ -70,13 +70,22 @@ fn hashes_of(lock: &[u8]) -> (u64, u64) {
 impl ChannelGroup {
     fn entry(&self, at: Ref<Self>) -> GroupEntry {
         let (limit, lock) = hashes_of(self.blocker.as_bytes());
-        (self.zone, limit, self.room == Room::All, lock, at.raw())
+        (
+            self.zone,
+            limit,
+            self.room == LockAvailability::All,
+            lock,
+            at.raw(),
+        )
     }
 }
 
 impl WorkQueue {
     /// The groups that may have at least this room.
-    pub(crate) fn groups_with(&self, room: Room) -> impl Iterator<Item = Ref<ChannelGroup>> {
+    pub(crate) fn groups_with(
+        &self,
+        room: LockAvailability,
+    ) -> impl Iterator<Item = Ref<ChannelGroup>> {
         let all = self.groups_by_room.range((room, 0)..);
         all.filter_map(|(_, slot)| Ref::from_raw(*slot))
     }
@@ -107,7 +116,7 @@ impl Items {
     }
 
     /// Lets the channel of this next item wait at a lock, which has this room.
-    pub(crate) fn park(&mut self, at: Ref<Item>, blocker: &Key, room: Room) {
+    pub(crate) fn park(&mut self, at: Ref<Item>, blocker: &Key, room: LockAvailability) {
         let item = self.table.at(at);
         let queue = self.queues.get(item.zone, item.channel.queue());
         let known = queue.and_then(|queue| queue.groups.get(blocker)).copied();
@@ -128,12 +137,15 @@ impl Items {
 
     /// Takes one channel out of a group, and returns its next item. The group ends with its last one.
     pub(crate) fn shrink(&mut self, group: Ref<ChannelGroup>) -> Option<Ref<Item>> {
-        let oldest = self.parked.get(&group.raw()).and_then(Ready::oldest)?;
+        let oldest = self
+            .parked
+            .get(&group.raw())
+            .and_then(ReadyChannels::oldest)?;
         self.mark(oldest, |marks| marks.group = None);
         Some(oldest)
     }
 
-    pub(crate) fn set_room(&mut self, at: Ref<ChannelGroup>, room: Room) {
+    pub(crate) fn set_room(&mut self, at: Ref<ChannelGroup>, room: LockAvailability) {
         if self.groups.at(at).room != room {
             self.delist_group(at);
             self.groups.at_mut(at).room = room;
@@ -163,12 +175,20 @@ impl Items {
 
     /// Removes a group if it is empty, and the reopenings that concern no other one.
     pub(super) fn tidy_up_group(&mut self, at: Ref<ChannelGroup>) {
-        if self.parked.get(&at.raw()).is_some_and(Ready::is_empty) {
+        if self
+            .parked
+            .get(&at.raw())
+            .is_some_and(ReadyChannels::is_empty)
+        {
             self.parked.remove(&at.raw());
             self.delist_group(at);
             let group = self.groups.remove(at);
             let (zone, (limit, lock)) = (group.zone, hashes_of(group.blocker.as_bytes()));
-            for scope in [Scope::Dissolve, Scope::Limit, Scope::Lock(lock)] {
+            for scope in [
+                ReopenScope::Dissolve,
+                ReopenScope::Limit,
+                ReopenScope::Lock(lock),
+            ] {
                 self.tidy_up_reopening(Reopening { zone, limit, scope });
             }
         }
@@ -186,17 +206,17 @@ impl Items {
     /// Opens the groups at a lock that may have more room.
     pub(crate) fn reopen_at(&mut self, zone: ZoneId, lock: &[u8]) {
         let (limit, lock) = hashes_of(lock);
-        let scope = Scope::Lock(lock);
+        let scope = ReopenScope::Lock(lock);
         let reopening = Reopening { zone, limit, scope };
         // Usually there is only one.
         if let Some(group) = self.first_group_of(reopening) {
-            self.set_room(group, Room::All);
+            self.set_room(group, LockAvailability::All);
             self.note(reopening);
         }
     }
 
     /// Notes that a limit or an override has changed.
-    pub(crate) fn reopen_limit(&mut self, zone: ZoneId, name: &str, scope: Scope) {
+    pub(crate) fn reopen_limit(&mut self, zone: ZoneId, name: &str, scope: ReopenScope) {
         let limit = hash_of_limit(name);
         self.note(Reopening { zone, limit, scope });
     }
@@ -213,9 +233,9 @@ impl Items {
         Reopening { zone, limit, scope }: Reopening,
     ) -> Option<Ref<ChannelGroup>> {
         let (includes_open, first, last) = match scope {
-            Scope::Dissolve => (true, 0, u64::MAX),
-            Scope::Limit => (false, 0, u64::MAX),
-            Scope::Lock(lock) => (false, lock, lock),
+            ReopenScope::Dissolve => (true, 0, u64::MAX),
+            ReopenScope::Limit => (false, 0, u64::MAX),
+            ReopenScope::Lock(lock) => (false, lock, lock),
         };
         let all = (zone, limit, false, first, 0)..=(zone, limit, includes_open, last, u32::MAX);
         let (.., slot) = self.group_index.range(all).next()?;
@@ -223,7 +243,7 @@ impl Items {
     }
 
     fn next_reopening(&self, zone: ZoneId) -> Option<Reopening> {
-        let (limit, scope) = (0, Scope::Dissolve);
+        let (limit, scope) = (0, ReopenScope::Dissolve);
         let mut all = self.pending.range(Reopening { zone, limit, scope }..);
         all.next().map(|(it, _)| *it).filter(|it| it.zone == zone)
     }
@@ -234,17 +254,17 @@ impl Items {
             return false;
         };
         match self.first_group_of(reopening) {
-            Some(group) if reopening.scope == Scope::Dissolve => {
+            Some(group) if reopening.scope == ReopenScope::Dissolve => {
                 self.shrink(group);
             }
-            Some(group) => self.set_room(group, Room::All),
+            Some(group) => self.set_room(group, LockAvailability::All),
             None => self.tidy_up_reopening(reopening),
         }
         true
     }
 
     /// Builds the indexes of groups, after their channels were added.
-    pub(super) fn rebuild_groups(&mut self) -> Checked {
+    pub(super) fn rebuild_groups(&mut self) -> AuditResult {
         let all: Vec<Ref<ChannelGroup>> = self.groups.iter().map(|(at, _)| at).collect();
         for at in all {
             let group = self.groups.at(at);

@@ -3,7 +3,7 @@
 //! deep. The shape of the tree differs between servers, and no result depends on it. (Treaps: Seidel
 //! and Aragon, Randomized search trees, Algorithmica 16, 1996.)
 
-use super::worker_verdicts::{KindId, Verdicts};
+use super::worker_verdicts::{WorkerKindId, WorkerVerdicts};
 use crate::base::ids::ItemId;
 use crate::collections::table::Ref;
 use crate::machine::work_queue::Item;
@@ -12,28 +12,28 @@ use alloc::vec::Vec;
 use core::ops::{Bound, RangeBounds};
 
 /// The position of a ready channel in one order: a class, a number, and its next item.
-pub(super) type Rank = (u8, u64, ItemId);
+pub(super) type ChannelRank = (u8, u64, ItemId);
 
-type Tree = Option<Box<Node>>;
+type Tree = Option<Box<TreeNode>>;
 
 #[derive(Clone, Debug)]
-struct Node {
-    rank: Rank,
+struct TreeNode {
+    rank: ChannelRank,
     item: Ref<Item>,
     /// The heavier node is above.
     weight: u64,
-    own: Verdicts,
-    of_subtree: Verdicts,
+    own: WorkerVerdicts,
+    of_subtree: WorkerVerdicts,
     before: Tree,
     after: Tree,
 }
 
 /// The next items of some ready channels, by rank.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Ranked(Tree);
+pub(super) struct ChannelTree(Tree);
 
-impl Node {
-    fn side_of(&mut self, rank: Rank) -> &mut Tree {
+impl TreeNode {
+    fn side_of(&mut self, rank: ChannelRank) -> &mut Tree {
         if rank < self.rank {
             &mut self.before
         } else {
@@ -41,7 +41,7 @@ impl Node {
         }
     }
 
-    fn summary(&self) -> Verdicts {
+    fn summary(&self) -> WorkerVerdicts {
         let below = [&self.before, &self.after].into_iter().flatten();
         below.fold(self.own.clone(), |all, it| all.join(&it.of_subtree))
     }
@@ -59,7 +59,7 @@ impl Node {
 }
 
 /// The nodes before a rank, and the others.
-fn split(tree: Tree, rank: Rank) -> (Tree, Tree) {
+fn split(tree: Tree, rank: ChannelRank) -> (Tree, Tree) {
     let Some(mut node) = tree else {
         return (None, None);
     };
@@ -89,7 +89,7 @@ fn merge(before: Tree, after: Tree) -> Tree {
 }
 
 /// Returns whether the summary of the tree may have changed.
-fn insert(tree: &mut Tree, mut new: Box<Node>) -> bool {
+fn insert(tree: &mut Tree, mut new: Box<TreeNode>) -> bool {
     if let Some(node) = tree.as_mut().filter(|node| node.weight >= new.weight) {
         return insert(node.side_of(new.rank), new) && node.update_summary();
     }
@@ -99,7 +99,7 @@ fn insert(tree: &mut Tree, mut new: Box<Node>) -> bool {
 }
 
 /// Returns whether the summary of the tree may have changed.
-fn remove(tree: &mut Tree, rank: Rank) -> bool {
+fn remove(tree: &mut Tree, rank: ChannelRank) -> bool {
     let Some(node) = tree else {
         return false;
     };
@@ -110,7 +110,7 @@ fn remove(tree: &mut Tree, rank: Rank) -> bool {
     true
 }
 
-fn first(tree: &Tree, from: Bound<Rank>, kind: Option<KindId>) -> Option<&Node> {
+fn first(tree: &Tree, from: Bound<ChannelRank>, kind: Option<WorkerKindId>) -> Option<&TreeNode> {
     let node = tree.as_deref().filter(|it| it.of_subtree.may_suit(kind))?;
     if !(from, Bound::Unbounded).contains(&node.rank) {
         return first(&node.after, from, kind);
@@ -120,35 +120,41 @@ fn first(tree: &Tree, from: Bound<Rank>, kind: Option<KindId>) -> Option<&Node> 
         .or_else(|| first(&node.after, from, kind))
 }
 
-impl Ranked {
+impl ChannelTree {
     pub(super) const fn is_empty(&self) -> bool {
         self.0.is_none()
     }
 
     /// Adds a channel. Clients must be unable to predict `weight`.
-    pub(super) fn insert(&mut self, rank: Rank, item: Ref<Item>, weight: u64, own: Verdicts) {
-        let new = Node {
+    pub(super) fn insert(
+        &mut self,
+        rank: ChannelRank,
+        item: Ref<Item>,
+        weight: u64,
+        own: WorkerVerdicts,
+    ) {
+        let new = TreeNode {
             rank,
             item,
             weight,
             own,
-            of_subtree: Verdicts::default(),
+            of_subtree: WorkerVerdicts::default(),
             before: None,
             after: None,
         };
         insert(&mut self.0, Box::new(new));
     }
 
-    pub(super) fn remove(&mut self, rank: Rank) {
+    pub(super) fn remove(&mut self, rank: ChannelRank) {
         remove(&mut self.0, rank);
     }
 
     /// The channels from a rank on, without those that this kind of worker has rejected.
     pub(super) fn iter_from(
         &self,
-        mut from: Bound<Rank>,
-        kind: Option<KindId>,
-    ) -> impl Iterator<Item = (Rank, Ref<Item>)> {
+        mut from: Bound<ChannelRank>,
+        kind: Option<WorkerKindId>,
+    ) -> impl Iterator<Item = (ChannelRank, Ref<Item>)> {
         core::iter::from_fn(move || {
             let node = first(&self.0, from, kind)?;
             from = Bound::Excluded(node.rank);
@@ -157,8 +163,8 @@ impl Ranked {
     }
 
     /// The content in order. `None` if a summary is wrong.
-    fn content(&self) -> Option<Vec<(Rank, Ref<Item>, &Verdicts)>> {
-        let next = |last: &&Node| first(&self.0, Bound::Excluded(last.rank), None);
+    fn content(&self) -> Option<Vec<(ChannelRank, Ref<Item>, &WorkerVerdicts)>> {
+        let next = |last: &&TreeNode| first(&self.0, Bound::Excluded(last.rank), None);
         let all = core::iter::successors(first(&self.0, Bound::Unbounded, None), next);
         all.map(|it| (it.of_subtree == it.summary()).then_some((it.rank, it.item, &it.own)))
             .collect()

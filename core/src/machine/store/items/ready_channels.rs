@@ -1,8 +1,8 @@
 //! A set of ready channels, in each of the orders in which workers take them.
 
-use super::Marks;
-use super::channel_tree::{Rank, Ranked};
-use super::worker_verdicts::KindId;
+use super::SearchMarks;
+use super::channel_tree::{ChannelRank, ChannelTree};
+use super::worker_verdicts::WorkerKindId;
 use crate::base::ids::ItemId;
 use crate::collections::table::Ref;
 use crate::machine::work_queue::Item;
@@ -16,25 +16,25 @@ pub(super) struct NextItem {
     pub(super) id: ItemId,
     pub(super) turn: u64,
     pub(super) priority: u8,
-    pub(super) marks: Marks,
+    pub(super) marks: SearchMarks,
 }
 
 /// How a worker goes through ready channels.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::machine) struct Walk {
+pub(in crate::machine) struct ChannelWalk {
     pub(in crate::machine) order: ChannelOrder,
     /// The hash at which the random order and the round robin begin.
     pub(in crate::machine) first: u64,
     /// The kind of the worker, if the channels that it rejects are remembered.
-    pub(in crate::machine) kind: Option<KindId>,
+    pub(in crate::machine) kind: Option<WorkerKindId>,
 }
 
 /// The position of a channel in a walk: whether it is in the second of two ranges, and its rank.
-pub(in crate::machine) type WalkPosition = (bool, Rank);
+pub(in crate::machine) type WalkPosition = (bool, ChannelRank);
 
 impl NextItem {
     /// The ranks of its channel, which has this hash: by age, by hash and by priority.
-    const fn ranks(&self, hash: u64) -> [Rank; 3] {
+    const fn ranks(&self, hash: u64) -> [ChannelRank; 3] {
         let class = u8::MAX - self.priority;
         [
             (0, self.turn, self.id),
@@ -44,7 +44,7 @@ impl NextItem {
     }
 
     /// Where a walk first comes to its channel, which has this hash.
-    pub(super) const fn position_in(&self, walk: Walk, hash: u64) -> WalkPosition {
+    pub(super) const fn position_in(&self, walk: ChannelWalk, hash: u64) -> WalkPosition {
         let [by_age, by_hash, by_priority] = self.ranks(hash);
         match walk.order {
             ChannelOrder::Oldest => (false, by_age),
@@ -57,21 +57,25 @@ impl NextItem {
 
 /// The next items of some ready channels of a queue.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Ready {
-    by_age: Ranked,
+pub(super) struct ReadyChannels {
+    by_age: ChannelTree,
     /// Only the items with a priority.
-    by_priority: Ranked,
+    by_priority: ChannelTree,
     /// By the hash of the channel.
-    by_hash: Ranked,
+    by_hash: ChannelTree,
 }
 
-impl Ready {
+impl ReadyChannels {
     pub(super) const fn is_empty(&self) -> bool {
         self.by_age.is_empty()
     }
 
     /// The orders that list the channel with this hash, each with the channel's rank.
-    fn orders(&mut self, hash: u64, next: &NextItem) -> impl Iterator<Item = (&mut Ranked, Rank)> {
+    fn orders(
+        &mut self,
+        hash: u64,
+        next: &NextItem,
+    ) -> impl Iterator<Item = (&mut ChannelTree, ChannelRank)> {
         let all = [&mut self.by_age, &mut self.by_hash, &mut self.by_priority];
         let all = all.into_iter().zip(next.ranks(hash));
         all.take(if next.priority > 0 { 3 } else { 2 })
@@ -95,7 +99,10 @@ impl Ready {
     }
 
     /// The channels of a walk. In the order of priorities, those with a priority come a second time.
-    pub(super) fn walk(&self, walk: Walk) -> impl Iterator<Item = (WalkPosition, Ref<Item>)> {
+    pub(super) fn walk(
+        &self,
+        walk: ChannelWalk,
+    ) -> impl Iterator<Item = (WalkPosition, Ref<Item>)> {
         let start = (0, walk.first, ItemId::default());
         let (first, from, then, end) = match walk.order {
             ChannelOrder::Oldest => (&self.by_age, Bound::Unbounded, None, None),

@@ -13,9 +13,9 @@ use super::Items;
 use crate::base::hash::hash64;
 use crate::base::ids::ZoneId;
 use crate::base::limits::WORKER_KINDS_KEPT;
-use crate::machine::integrity::audit::{Checked, must};
+use crate::machine::integrity::audit::{AuditResult, must};
 use crate::protocol::key::Key;
-use crate::protocol::worker_request::Take;
+use crate::protocol::worker_request::WorkerRequest;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
@@ -26,7 +26,7 @@ pub(in crate::machine) type KindBits = [u64; WORKER_KINDS_KEPT.div_ceil(WORD_BIT
 
 /// How verdicts refer to a kind of worker.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::machine) struct KindId {
+pub(in crate::machine) struct WorkerKindId {
     /// It is above those of all earlier kinds of the zone, and never zero.
     pub(in crate::machine) number: u64,
     pub(in crate::machine) bit: usize,
@@ -36,9 +36,9 @@ pub(in crate::machine) struct KindId {
 /// judged, and the kinds that accept any. Most channels are never judged, and need no memory for it.
 /// An item, its nodes in the search trees and their summaries share one copy where they are equal.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub(in crate::machine) struct Verdicts(Option<Arc<(u64, KindBits)>>);
+pub(in crate::machine) struct WorkerVerdicts(Option<Arc<(u64, KindBits)>>);
 
-impl Verdicts {
+impl WorkerVerdicts {
     pub(crate) fn new(newest: u64, accepting: KindBits) -> Self {
         Self((newest > 0).then(|| Arc::new((newest, accepting))))
     }
@@ -49,14 +49,14 @@ impl Verdicts {
     }
 
     /// Whether a kind accepts the channel. `None` if that is unknown.
-    pub(crate) fn of(&self, kind: KindId) -> Option<bool> {
+    pub(crate) fn of(&self, kind: WorkerKindId) -> Option<bool> {
         let (_, accepting) = self.0.as_deref().filter(|it| it.0 >= kind.number)?;
         let word = accepting.get(kind.bit / WORD_BITS)?;
         Some(word >> (kind.bit % WORD_BITS) & 1 == 1)
     }
 
     /// Whether a worker of this kind has to look at the channel.
-    pub(super) fn may_suit(&self, kind: Option<KindId>) -> bool {
+    pub(super) fn may_suit(&self, kind: Option<WorkerKindId>) -> bool {
         kind.and_then(|kind| self.of(kind)) != Some(false)
     }
 
@@ -79,20 +79,20 @@ impl Verdicts {
 /// Workers with the same queue, order, selector and tolerated taints.
 #[derive(Clone, Debug)]
 pub(in crate::machine) struct WorkerKind {
-    pub(in crate::machine) id: KindId,
+    pub(in crate::machine) id: WorkerKindId,
     /// The key of the lock for which they wait.
     pub(in crate::machine) workers: Key,
-    pub(in crate::machine) take: Take,
+    pub(in crate::machine) take: WorkerRequest,
     /// The hashes of the key and of the queue's name, which are faster to compare.
     hashes: (u64, u64),
 }
 
 impl WorkerKind {
     /// `None` if workers cannot have this key.
-    pub(crate) fn new(id: KindId, workers: Key) -> Option<Self> {
+    pub(crate) fn new(id: WorkerKindId, workers: Key) -> Option<Self> {
         Some(Self {
             id,
-            take: Take::of(&workers)?,
+            take: WorkerRequest::of(&workers)?,
             hashes: (
                 hash64(workers.as_bytes()),
                 hash64(workers.queue().as_bytes()),
@@ -127,7 +127,7 @@ impl Items {
     pub(crate) fn kinds_to_ask<'a>(
         &'a self,
         (zone, channel): (ZoneId, &Key),
-        verdicts: &Verdicts,
+        verdicts: &WorkerVerdicts,
     ) -> impl Iterator<Item = &'a WorkerKind> + use<'a> {
         let (queue, (newest, _)) = (hash64(channel.queue().as_bytes()), verdicts.numbers());
         let all = self.kinds_in(zone).iter().rev();
@@ -139,9 +139,9 @@ impl Items {
     pub(crate) fn completed_verdicts(
         &self,
         (zone, channel): (ZoneId, &Key),
-        known: &Verdicts,
-        accepts: impl Fn(&Take) -> bool,
-    ) -> Verdicts {
+        known: &WorkerVerdicts,
+        accepts: impl Fn(&WorkerRequest) -> bool,
+    ) -> WorkerVerdicts {
         let (_, mut accepting) = known.numbers();
         for kind in self.kinds_to_ask((zone, channel), known) {
             if let Some(word) = accepting.get_mut(kind.id.bit / WORD_BITS) {
@@ -150,7 +150,7 @@ impl Items {
             }
         }
         let newest = self.kinds_in(zone).last();
-        Verdicts::new(newest.map_or(0, |kind| kind.id.number), accepting)
+        WorkerVerdicts::new(newest.map_or(0, |kind| kind.id.number), accepting)
     }
 
     /// Remembers a kind of worker, if necessary instead of the oldest one that does not wait.
@@ -172,7 +172,7 @@ impl Items {
         };
         // The command's bytes would keep its whole entry in memory.
         let workers = Key::copied(workers.as_bytes());
-        all.extend(WorkerKind::new(KindId { number, bit }, workers));
+        all.extend(WorkerKind::new(WorkerKindId { number, bit }, workers));
     }
 
     /// Forgets the kinds of workers of a zone that has no items.
@@ -184,7 +184,7 @@ impl Items {
         }
     }
 
-    pub(super) fn rebuild_kinds(&mut self) -> Checked {
+    pub(super) fn rebuild_kinds(&mut self) -> AuditResult {
         for (at, WorkerKinds { zone, all }) in self.kinds.iter() {
             let is_only = self.kinds_by_zone.insert(*zone, at).is_none();
             let has_items = self.bytes.of(*zone) > 0;

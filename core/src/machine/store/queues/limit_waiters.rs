@@ -8,15 +8,15 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use core::ops::Bound::{Excluded, Unbounded};
 
 /// A zone and the hash of a limit, the claim's turn, and the slot of its entry.
-type Position = ((ZoneId, u64), QueueKey, u32);
+type WaiterKey = ((ZoneId, u64), QueueKey, u32);
 
 #[derive(Debug, Default)]
-pub(super) struct AtLimits {
-    ordered: BTreeSet<Position>,
-    by_entry: BTreeMap<u32, Position>,
+pub(super) struct LimitWaiters {
+    ordered: BTreeSet<WaiterKey>,
+    by_entry: BTreeMap<u32, WaiterKey>,
 }
 
-impl AtLimits {
+impl LimitWaiters {
     pub(super) fn insert(&mut self, limit: (ZoneId, u64), turn: QueueKey, at: Ref<QueueEntry>) {
         let position = (limit, turn, at.raw());
         self.ordered.insert(position);
@@ -46,7 +46,7 @@ impl AtLimits {
     /// Whether each claim is listed once, with the turn that it has.
     pub(super) fn is_sound(&self, turn_of: impl Fn(Ref<QueueEntry>) -> Option<QueueKey>) -> bool {
         let is_right =
-            |(_, turn, slot): &Position| Ref::from_raw(*slot).and_then(&turn_of) == Some(*turn);
+            |(_, turn, slot): &WaiterKey| Ref::from_raw(*slot).and_then(&turn_of) == Some(*turn);
         self.ordered.len() == self.by_entry.len() && self.ordered.iter().all(is_right)
     }
 }

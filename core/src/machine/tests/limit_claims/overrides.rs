@@ -6,7 +6,7 @@ use super::*;
 fn a_new_override_serves_its_claims_in_turn_although_others_wait_before_them() {
     let mut world = World::new();
     world.limit("per-repo", "repo", 1);
-    world.granted(Client::None, job(WEB));
+    world.granted(RetryIdentity::None, job(WEB));
     let others = [
         r#"user="ann""#,
         r#"user="bob""#,
@@ -14,9 +14,12 @@ fn a_new_override_serves_its_claims_in_turn_although_others_wait_before_them() {
         r#"user="bob", kind="test""#,
     ];
     let jobs = others.map(|other| waiting_job(&format!("{WEB}, {other}")));
-    let tickets = jobs.map(|job| world.queued(Client::None, job).0);
+    let tickets = jobs.map(|job| world.queued(RetryIdentity::None, job).0);
 
-    let (_, events) = world.told(Client::None, set("per-repo/bob", r#"user="bob""#, Some(2)));
+    let (_, events) = world.told(
+        RetryIdentity::None,
+        set("per-repo/bob", r#"user="bob""#, Some(2)),
+    );
     assert_eq!(offers(&events), tickets[1..3]);
     assert_eq!(world.limit_seen("per-repo").waiting, 1);
 }

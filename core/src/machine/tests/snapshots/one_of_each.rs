@@ -12,17 +12,17 @@ pub(super) fn one_of_each() -> Machine {
 /// Leaves claims without a connected client: one whose client left, one whose client comes back by
 /// itself, and one for any of two locks whose server did not answer an offer.
 fn leave_some(world: &mut World) {
-    let held = world.granted(Client::None, acquire("any/1", Exclusive, LEASE, 0));
-    world.granted(key(93), acquire("any/2", Exclusive, Life::Static, 0));
+    let held = world.granted(RetryIdentity::None, acquire("any/1", Exclusive, LEASE, 0));
+    world.granted(key(93), acquire("any/2", Exclusive, Lifetime::Static, 0));
     let both = claim(&[("any/1", Exclusive), ("any/2", Shared)], 60_000);
     let Operation::Acquire(both) = both else {
         panic!("a claim")
     };
     let any = Some(0);
     world.queued(key(94), Operation::Acquire(Acquire { any, ..both }));
-    world.told(Client::None, release("any/1", held.fence));
+    world.told(RetryIdentity::None, release("any/1", held.fence));
     world.pass(limits::ANSWER_MS);
-    world.granted(key(90), acquire("left", Exclusive, Life::Static, 0));
+    world.granted(key(90), acquire("left", Exclusive, Lifetime::Static, 0));
     for (id, returns) in [(91, false), (92, true)] {
         let wait = acquire("left", Exclusive, LEASE, 60_000);
         let (ticket, _) = world.queued(key(id), wait);
@@ -32,7 +32,7 @@ fn leave_some(world: &mut World) {
             last,
             returns,
         };
-        world.told(Client::None, left);
+        world.told(RetryIdentity::None, left);
     }
 }
 
@@ -56,19 +56,19 @@ pub(in crate::machine::tests) fn one_of_each_at(level: Level) -> Machine {
     // Grants of every kind, with requests that are remembered by key and by number.
     let released = world.granted(key(1), lease("released"));
     world.ask(mine(), release("released", released.fence));
-    world.granted(key(2), acquire("static", Exclusive, Life::Static, 0));
-    world.granted(mine(), acquire("session", Exclusive, Life::Session, 0));
-    world.granted(Client::None, acquire("shared", Shared, LEASE, 0));
-    world.granted(mine(), acquire("shared", Shared, Life::Session, 0));
+    world.granted(key(2), acquire("static", Exclusive, Lifetime::Static, 0));
+    world.granted(mine(), acquire("session", Exclusive, Lifetime::Session, 0));
+    world.granted(RetryIdentity::None, acquire("shared", Shared, LEASE, 0));
+    world.granted(mine(), acquire("shared", Shared, Lifetime::Session, 0));
     // Queues with claims of a session, with a key, and with neither. A cancelled claim, and a
     // refusal that names holders.
-    world.queued(mine(), acquire("static", Shared, Life::Session, 60_000));
+    world.queued(mine(), acquire("static", Shared, Lifetime::Session, 60_000));
     world.queued(key(3), acquire("static", Exclusive, LEASE, 60_000));
     let (cancelled, _) = world.queued(key(4), acquire("static", Exclusive, LEASE, 60_000));
     world.told(key(5), Operation::Cancel { ticket: cancelled });
     world.queued(
-        Client::None,
-        acquire("static", Shared, Life::Static, 60_000),
+        RetryIdentity::None,
+        acquire("static", Shared, Lifetime::Static, 60_000),
     );
     world.ask(key(6), acquire("shared", Exclusive, LEASE, 0));
     world.ask(mine(), lease("session"));
@@ -84,14 +84,17 @@ pub(in crate::machine::tests) fn one_of_each_at(level: Level) -> Machine {
     write(&mut world);
     stand_and_pass(&mut world);
     // A lock that is offered to a claim.
-    let held = world.granted(Client::None, lease("offered"));
-    world.queued(Client::None, acquire("offered", Exclusive, LEASE, 60_000));
-    world.told(Client::None, release("offered", held.fence));
+    let held = world.granted(RetryIdentity::None, lease("offered"));
+    world.queued(
+        RetryIdentity::None,
+        acquire("offered", Exclusive, LEASE, 60_000),
+    );
+    world.told(RetryIdentity::None, release("offered", held.fence));
     // A grant in another zone, and a new leader that extends all grants.
     world.zone = 3;
     world.granted(
-        Client::None,
-        acquire("a", Exclusive, Life::Lease { ttl_ms: 600_000 }, 0),
+        RetryIdentity::None,
+        acquire("a", Exclusive, Lifetime::Lease { ttl_ms: 600_000 }, 0),
     );
     world.zone = 0;
     world.start(Fence::default());
@@ -102,17 +105,17 @@ pub(in crate::machine::tests) fn one_of_each_at(level: Level) -> Machine {
             let name = ["x", "y", "z"][seq as usize - 1];
             (
                 numbered(dying, seq, 0),
-                acquire(name, Exclusive, Life::Session, 0),
+                acquire(name, Exclusive, Lifetime::Session, 0),
             )
         })
         .collect();
     world.batch(&claims);
-    let crowd = world.granted(Client::None, lease("crowd")).fence;
+    let crowd = world.granted(RetryIdentity::None, lease("crowd")).fence;
     for _ in 0..3 {
-        world.queued(Client::None, acquire("crowd", Shared, LEASE, 60_000));
+        world.queued(RetryIdentity::None, acquire("crowd", Shared, LEASE, 60_000));
     }
     world.pass(1000);
-    world.batch(&[(Client::None, release("crowd", crowd))]);
+    world.batch(&[(RetryIdentity::None, release("crowd", crowd))]);
     world.machine
 }
 
@@ -137,10 +140,10 @@ fn come_and_go(world: &mut World) {
 /// has a lock delay.
 fn delay(world: &mut World) {
     let fence = world
-        .granted(Client::None, delayed(60_000, lease("lost")))
+        .granted(RetryIdentity::None, delayed(60_000, lease("lost")))
         .fence;
     world.told(key(26), force("lost", fence));
-    world.granted(Client::None, delayed(9_000, lease("kept")));
+    world.granted(RetryIdentity::None, delayed(9_000, lease("kept")));
     world.ask(key(27), lease("lost"));
     let waits = acquire("lost", Exclusive, LEASE, 60_000);
     world.queued(key(28), delayed(700, waits));
@@ -148,8 +151,8 @@ fn delay(world: &mut World) {
 
 /// A grant that was entered three times and released once, a refusal because of it, and a
 /// re-entrant claim that waits.
-fn enter(world: &mut World, mut mine: impl FnMut() -> Client) {
-    let again = |name, mode, wait_ms| reentrant(acquire(name, mode, Life::Session, wait_ms));
+fn enter(world: &mut World, mut mine: impl FnMut() -> RetryIdentity) {
+    let again = |name, mode, wait_ms| reentrant(acquire(name, mode, Lifetime::Session, wait_ms));
     let fence = world.granted(mine(), again("entered", Shared, 0)).fence;
     world.granted(mine(), again("entered", Shared, 0));
     world.granted(mine(), again("entered", Shared, 0));
@@ -168,9 +171,9 @@ fn conversion(name: &str, fence: Fence, mode: Mode) -> Operation {
 }
 
 /// A conversion that waits, one that is offered its locks, and refusals because of them.
-fn convert(world: &mut World, mut mine: impl FnMut() -> Client) {
+fn convert(world: &mut World, mut mine: impl FnMut() -> RetryIdentity) {
     let mut read = |name| {
-        let grant = world.granted(Client::None, acquire(name, Shared, LEASE, 0));
+        let grant = world.granted(RetryIdentity::None, acquire(name, Shared, LEASE, 0));
         grant.fence
     };
     let [one, two] = [read("converted"), read("converted")];
@@ -179,13 +182,13 @@ fn convert(world: &mut World, mut mine: impl FnMut() -> Client) {
     world.ask(key(14), conversion("converted", one, Mode::Null));
     world.ask(key(15), conversion("converted", two, Exclusive));
     world.ask(mine(), conversion("upgraded", kept, Shared));
-    world.queued(Client::None, conversion("upgraded", kept, Exclusive));
-    world.told(Client::None, release("upgraded", goes));
+    world.queued(RetryIdentity::None, conversion("upgraded", kept, Exclusive));
+    world.told(RetryIdentity::None, release("upgraded", goes));
     wait_for_itself(world);
 }
 
 /// Claims for several keys.
-fn several(world: &mut World, mine: &mut impl FnMut() -> Client) {
+fn several(world: &mut World, mine: &mut impl FnMut() -> RetryIdentity) {
     world.granted(mine(), claim(&[("b/1", Exclusive), ("b/2", Shared)], 0));
     let waits = claim(&[("static", Shared), ("b/2", Exclusive)], 9000);
     world.queued(mine(), waits);
@@ -196,9 +199,12 @@ fn several(world: &mut World, mine: &mut impl FnMut() -> Client) {
 fn share(world: &mut World) {
     let permits = |n, capacity| Mode::Permits { n, capacity };
     for mode in [Mode::ProtectedWrite, Mode::ConcurrentRead] {
-        world.granted(Client::None, acquire("modes", mode, LEASE, 0));
+        world.granted(RetryIdentity::None, acquire("modes", mode, LEASE, 0));
     }
-    world.granted(Client::None, acquire("permits", permits(3, 4), LEASE, 0));
+    world.granted(
+        RetryIdentity::None,
+        acquire("permits", permits(3, 4), LEASE, 0),
+    );
     let resize = Operation::Resize {
         key: path("permits"),
         capacity: 2,
@@ -210,26 +216,26 @@ fn share(world: &mut World) {
 }
 
 /// Grants that an operator took by force, and an attempt with a wrong fence.
-fn take(world: &mut World, mut mine: impl FnMut() -> Client) {
+fn take(world: &mut World, mut mine: impl FnMut() -> RetryIdentity) {
     for (number, name) in [(20, "taken/1"), (21, "taken/2")] {
-        let held = acquire(name, Exclusive, Life::Session, 0);
+        let held = acquire(name, Exclusive, Lifetime::Session, 0);
         let fence = world.granted(mine(), held).fence;
         world.told(key(number), force(name, fence));
     }
-    let fence = world.granted(Client::None, lease("looked at")).fence;
+    let fence = world.granted(RetryIdentity::None, lease("looked at")).fence;
     world.ask(key(22), force("looked at", fence.next()));
-    let forever = acquire("taken/3", Exclusive, Life::Static, 0);
-    let fence = world.granted(Client::None, forever).fence;
+    let forever = acquire("taken/3", Exclusive, Lifetime::Static, 0);
+    let fence = world.granted(RetryIdentity::None, forever).fence;
     world.told(key(23), force("taken/3", fence));
 }
 
 /// Revoked grants: a lease, and one of a session, whose conversion to more is refused.
-fn want_back(world: &mut World, mut mine: impl FnMut() -> Client) {
-    let fence = world.granted(Client::None, lease("back/1")).fence;
+fn want_back(world: &mut World, mut mine: impl FnMut() -> RetryIdentity) {
+    let fence = world.granted(RetryIdentity::None, lease("back/1")).fence;
     world.told(key(40), revoke("back/1", fence, 60_000));
-    let held = reentrant(acquire("back/2", Shared, Life::Session, 0));
+    let held = reentrant(acquire("back/2", Shared, Lifetime::Session, 0));
     let fence = world.granted(mine(), held).fence;
-    world.told(Client::None, revoke("back/2", fence, 0));
+    world.told(RetryIdentity::None, revoke("back/2", fence, 0));
     let more = Operation::Convert(Convert {
         fence,
         parts: parts(&[("back/2", Exclusive)]),
@@ -241,7 +247,7 @@ fn want_back(world: &mut World, mut mine: impl FnMut() -> Client) {
 /// A lock that was transferred past other claims to one without a session, and a waiting claim with
 /// a priority.
 fn hand_on(world: &mut World) {
-    let fence = world.granted(Client::None, lease("handed")).fence;
+    let fence = world.granted(RetryIdentity::None, lease("handed")).fence;
     let waits = || acquire("handed", Exclusive, LEASE, 60_000);
     world.queued(key(42), waits());
     let (to, _) = world.queued(key(43), waits());
@@ -268,15 +274,18 @@ fn write(world: &mut World) {
         ..write("written/1", b"")
     };
     world.ask(key(50), Operation::Write(labelled));
-    let ends = Life::Fixed { ms: 900_000 };
+    let ends = Lifetime::Fixed { ms: 900_000 };
     let fence = world
-        .granted(Client::None, acquire("written/2", Exclusive, ends, 0))
+        .granted(
+            RetryIdentity::None,
+            acquire("written/2", Exclusive, ends, 0),
+        )
         .fence;
     let with_token = Write {
         fence: Some(fence),
         ..write("written/2", b"10.0.0.7")
     };
-    world.ask(Client::None, Operation::Write(with_token));
+    world.ask(RetryIdentity::None, Operation::Write(with_token));
     let moved = Write {
         expect: Some(Version::new(7)),
         ..write("written/2", b"")
@@ -286,10 +295,10 @@ fn write(world: &mut World) {
         taints: Some(pairs("broken")),
         ..write("written/3", b"")
     };
-    world.ask(Client::None, Operation::Write(tainted));
+    world.ask(RetryIdentity::None, Operation::Write(tainted));
     world.ask(key(52), lease("written/3"));
     let both = claim(&[("written/2", Exclusive), ("offered/not", Shared)], 60_000);
-    world.granted(Client::None, lease("offered/not"));
+    world.granted(RetryIdentity::None, lease("offered/not"));
     let Operation::Acquire(both) = both else {
         panic!("a claim")
     };
@@ -311,21 +320,22 @@ fn stand_and_pass(world: &mut World) {
         threads: true,
         grace_ms: Some(2_000),
     };
-    let Answer::SessionOpened { session, .. } = world.ask(Client::None, open) else {
+    let Answer::SessionOpened { session, .. } = world.ask(RetryIdentity::None, open) else {
         panic!("a session opens")
     };
     world.node = 2;
-    world.told(Client::None, Operation::KeepAlive { session });
-    world.told(Client::None, Operation::Detach { session });
+    world.told(RetryIdentity::None, Operation::KeepAlive { session });
+    world.told(RetryIdentity::None, Operation::Detach { session });
     world.node = 1;
-    let [low, high] = ["low", "high"].map(|name| world.granted(Client::None, lease(name)).fence);
+    let [low, high] =
+        ["low", "high"].map(|name| world.granted(RetryIdentity::None, lease(name)).fence);
     let pass = |name, fence| Operation::Pass {
         key: path(name),
         fence: Some(fence),
     };
     world.told(key(60), pass("gate", high));
     world.ask(key(61), pass("gate", low));
-    world.told(Client::None, pass("written/1", low));
+    world.told(RetryIdentity::None, pass("written/1", low));
 }
 
 /// A session with a single thread, and the refusal of a claim that would make it wait for itself.
@@ -333,10 +343,10 @@ fn wait_for_itself(world: &mut World) {
     let single = world.session_of(60_000, "", false);
     world.granted(
         numbered(single, 1, 0),
-        acquire("own", Exclusive, Life::Session, 0),
+        acquire("own", Exclusive, Lifetime::Session, 0),
     );
     world.ask(
         numbered(single, 2, 0),
-        acquire("own", Exclusive, Life::Session, 60_000),
+        acquire("own", Exclusive, Lifetime::Session, 60_000),
     );
 }

@@ -1,7 +1,7 @@
 //! What an item keeps of its last failed attempt.
 
 use super::*;
-use crate::machine::view::history::What;
+use crate::machine::view::history::LockEventKind;
 use crate::machine::work_queue::ItemFailure;
 
 fn failure_of(world: &World, id: ItemId) -> Option<ItemFailure> {
@@ -13,13 +13,13 @@ fn failure_of(world: &World, id: ItemId) -> Option<ItemFailure> {
 fn take_as_ann(world: &mut World) -> Granted {
     let mut claim = worker("", ChannelOrder::Oldest, 0);
     claim.holder = Bytes::from_static(b"ann");
-    world.granted(Client::None, Operation::Acquire(claim))
+    world.granted(RetryIdentity::None, Operation::Acquire(claim))
 }
 
 #[test]
 fn the_cause_survives_a_snapshot_and_ends_with_the_data() {
     let mut world = World::new();
-    let id = world.push("a", "old", How::default());
+    let id = world.push("a", "old", PushOptions::default());
     let grant = take_as_ann(&mut world);
     let report = Operation::ReportFailure {
         key: grant.key().clone(),
@@ -27,7 +27,7 @@ fn the_cause_survives_a_snapshot_and_ends_with_the_data() {
         exit_status: Some(-9),
         reason: "no disk".into(),
     };
-    world.ask(Client::None, report);
+    world.ask(RetryIdentity::None, report);
     world.restart();
     let expected = ItemFailure::new(b"ann", Some(-9), "no disk");
     assert_eq!(failure_of(&world, id), Some(expected));
@@ -39,14 +39,14 @@ fn the_cause_survives_a_snapshot_and_ends_with_the_data() {
 fn the_release_of_a_failed_item_has_a_reason_and_that_of_a_done_one_has_none() {
     let mut world = World::new();
     let reason_after = |world: &mut World, name, report: fn(&Granted) -> Operation| {
-        world.push(name, "data", How::default());
+        world.push(name, "data", PushOptions::default());
         let grant = take_as_ann(world);
-        world.ask(Client::None, report(&grant));
+        world.ask(RetryIdentity::None, report(&grant));
         let mut page = world
             .machine
             .event_page(ZoneId::new(0), None, 100, |_| true);
         let last = page.transitions.pop().unwrap();
-        assert_eq!(last.what, What::Released);
+        assert_eq!(last.what, LockEventKind::Released);
         last.cause.map(|cause| cause.reason)
     };
     assert_eq!(reason_after(&mut world, "a", done), None);
@@ -65,9 +65,9 @@ fn the_release_of_a_failed_item_has_a_reason_and_that_of_a_done_one_has_none() {
 #[test]
 fn an_item_that_was_retried_is_not_dropped_as_failed() {
     let mut world = World::new();
-    let once = How {
+    let once = PushOptions {
         attempts: 1,
-        ..How::default()
+        ..PushOptions::default()
     };
     let item = world.push("a", "data", once);
     let remove = || Operation::DropFailedItem {
@@ -76,11 +76,11 @@ fn an_item_that_was_retried_is_not_dropped_as_failed() {
     };
     let fail_once = |world: &mut World| {
         let grant = world.take("data");
-        world.ask(Client::None, fail(&grant));
+        world.ask(RetryIdentity::None, fail(&grant));
     };
     fail_once(&mut world);
     world.ask(
-        Client::None,
+        RetryIdentity::None,
         Operation::RetryItem {
             queue: queue(),
             item,
@@ -89,7 +89,7 @@ fn an_item_that_was_retried_is_not_dropped_as_failed() {
     assert_eq!(world.refusal_of(remove()), Refusal::NoSuchItem);
     fail_once(&mut world);
     assert_eq!(
-        world.ask(Client::None, remove()),
+        world.ask(RetryIdentity::None, remove()),
         Answer::ItemDropped { item }
     );
     assert_eq!(world.items(), []);
@@ -98,9 +98,9 @@ fn an_item_that_was_retried_is_not_dropped_as_failed() {
 #[test]
 fn the_second_level_keeps_no_failure() {
     let mut world = World::at(Level::IN_TIME, Limits::default());
-    let id = world.push("a", "old", How::default());
+    let id = world.push("a", "old", PushOptions::default());
     let grant = take_as_ann(&mut world);
-    world.ask(Client::None, fail(&grant));
+    world.ask(RetryIdentity::None, fail(&grant));
     assert_eq!(failure_of(&world, id), None);
 }
 
@@ -113,7 +113,7 @@ fn the_commands_of_the_third_level_have_golden_bytes() {
         exit_status: Some(-9),
         reason: "no disk".into(),
     };
-    let parts = Parts::one(Key::from_path("leader").unwrap(), Exclusive);
+    let parts = LockSet::one(Key::from_path("leader").unwrap(), Exclusive);
     let claim = Acquire::of(parts.with_value(Some("10.0.0.7".into())), LEASE);
     let operations = [
         ("fail_with_cause", report),

@@ -18,19 +18,19 @@ fn world() -> (World, [TicketId; 2]) {
     world.limit("closed/b", r#"name="b""#, 1);
     let stopped = (0..DEADLOCK_SEARCHES_MAX).map(|nth| item(&nth.to_string()));
     world.batch(&stopped.collect::<Vec<_>>());
-    let workers = [(); 2].map(|()| world.queued(Client::None, wait("")).0);
+    let workers = [(); 2].map(|()| world.queued(RetryIdentity::None, wait("")).0);
     (world, workers)
 }
 
-fn item(name: &str) -> (Client, Operation) {
-    (Client::None, push(name, "", How::default()))
+fn item(name: &str) -> (RetryIdentity, Operation) {
+    (RetryIdentity::None, push(name, "", PushOptions::default()))
 }
 
 #[test]
 fn pushes_of_one_entry_do_not_each_search_all_channels_that_a_limit_stops() {
     let (mut world, [first, second]) = world();
     // The first search uses up the entry's budget. A new claim may still wait.
-    let newcomer = (Client::None, acquire("a", Exclusive, LEASE, 1000));
+    let newcomer = (RetryIdentity::None, acquire("a", Exclusive, LEASE, 1000));
     let events = world.batch(&[item("a"), item("b"), newcomer]);
     assert_eq!(offers(&events), [first]);
     assert_eq!(world.inspect("a").holders.len(), 1);
@@ -50,8 +50,8 @@ fn a_permit_of_the_limit_of_another_queue_causes_no_search() {
     let (mut world, [first, _]) = world();
     world.limit("pools", "_queue", 99);
     world.pass(0);
-    let other = world.granted(Client::None, job(r#"_queue="other""#, 0));
-    let events = world.batch(&[(Client::None, give_back(&other)), item("a")]);
+    let other = world.granted(RetryIdentity::None, job(r#"_queue="other""#, 0));
+    let events = world.batch(&[(RetryIdentity::None, give_back(&other)), item("a")]);
     assert_eq!(offers(&events), [first]);
 }
 
@@ -59,9 +59,9 @@ fn a_permit_of_the_limit_of_another_queue_causes_no_search() {
 fn a_limit_that_stays_full_causes_no_search() {
     let (mut world, [first, _]) = world();
     world.limit("per-repo", "repo", 2);
-    let [holder, _] = [(); 2].map(|()| world.granted(Client::None, job(r#"repo="web""#, 0)));
+    let [holder, _] = [(); 2].map(|()| world.granted(RetryIdentity::None, job(r#"repo="web""#, 0)));
     world.limit("per-repo", "repo", 1);
-    let events = world.batch(&[(Client::None, give_back(&holder)), item("a")]);
+    let events = world.batch(&[(RetryIdentity::None, give_back(&holder)), item("a")]);
     assert_eq!(offers(&events), [first]);
 }
 
@@ -92,19 +92,20 @@ fn a_lease_ends_beside_searches(level: Level, workers: usize, expiry_batch: usiz
     world.limit("per-repo", "_queue, repo", 9);
     for nth in 0..workers {
         world.queued(
-            Client::None,
+            RetryIdentity::None,
             wait(&alloc::format!(r#"name="worker {nth}""#)),
         );
     }
     let unwanted = (0..100).map(|nth| item(&nth.to_string()));
     world.batch(&unwanted.collect::<Vec<_>>());
-    world.granted(Client::None, lease("db"));
+    world.granted(RetryIdentity::None, lease("db"));
     let next = acquire("db", Exclusive, LEASE, 60_000);
-    let (next, _) = world.queued(Client::None, next);
+    let (next, _) = world.queued(RetryIdentity::None, next);
     world.ms += 9_999;
-    let jobs = [(); 2].map(|()| world.granted(Client::None, job(r#"_queue="q", repo="web""#, 0)));
-    world.told(Client::None, give_back(&jobs[0]));
+    let jobs =
+        [(); 2].map(|()| world.granted(RetryIdentity::None, job(r#"_queue="q", repo="web""#, 0)));
+    world.told(RetryIdentity::None, give_back(&jobs[0]));
     world.ms += 1;
-    let (_, events) = world.told(Client::None, give_back(&jobs[1]));
+    let (_, events) = world.told(RetryIdentity::None, give_back(&jobs[1]));
     assert_eq!(offers(&events), [next]);
 }

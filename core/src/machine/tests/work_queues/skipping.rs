@@ -23,9 +23,9 @@ fn channel_of(text: &str) -> Key {
 }
 
 fn push_to(text: &str, priority: u8) -> Operation {
-    let how = How {
+    let how = PushOptions {
         priority,
-        ..How::default()
+        ..PushOptions::default()
     };
     let mut item = push("", text, how);
     if let Operation::Push { channel, .. } = &mut item {
@@ -55,7 +55,7 @@ fn slow_world() -> World {
 
 impl World {
     fn load(&mut self, commands: impl Iterator<Item = Operation>) {
-        let all: Vec<_> = commands.map(|it| (Client::None, it)).collect();
+        let all: Vec<_> = commands.map(|it| (RetryIdentity::None, it)).collect();
         for some in all.chunks(1000) {
             self.batch(some);
         }
@@ -75,7 +75,7 @@ impl World {
     }
 
     /// Proposes a command until it is decided, as a server does.
-    fn decide(&mut self, client: Client, operation: &Operation) -> (Answer, Vec<Event>) {
+    fn decide(&mut self, client: RetryIdentity, operation: &Operation) -> (Answer, Vec<Event>) {
         let mut all = Vec::new();
         for _ in 0..1000 {
             let (answer, events) = self.bounded(|world| world.told(client, operation.clone()));
@@ -100,14 +100,14 @@ impl World {
     }
 
     fn get(&mut self, operation: &Operation) -> Granted {
-        match self.decide(Client::None, operation).0 {
+        match self.decide(RetryIdentity::None, operation).0 {
             Answer::Granted(grant) => grant,
             other => panic!("{other:?}"),
         }
     }
 
     fn run(&mut self, operation: &Operation) -> Vec<Event> {
-        let (_, mut events) = self.decide(Client::None, operation);
+        let (_, mut events) = self.decide(RetryIdentity::None, operation);
         events.extend(self.finish_work());
         events
     }
@@ -156,7 +156,9 @@ fn costs(channels: usize, kinds: usize) -> Vec<u64> {
     for order in ChannelOrder::ALL {
         let take = take_by(r#"host="up""#, order, 0);
         let no_item = Answer::Refused(Refusal::NoItem);
-        costs.push(world.cost(|world| assert_eq!(world.decide(Client::None, &take).0, no_item)));
+        costs.push(
+            world.cost(|world| assert_eq!(world.decide(RetryIdentity::None, &take).0, no_item)),
+        );
         costs.push(world.cost(|world| {
             world.run(&push_to(r#"host="up", tenant="small""#, 0));
             let grant = world.get(&take);
@@ -167,7 +169,7 @@ fn costs(channels: usize, kinds: usize) -> Vec<u64> {
         costs.push(world.cost(|world| {
             world.run(&give_back(&holder));
             holder = world.get(&take);
-            assert_eq!(world.decide(Client::None, &take).0, no_item);
+            assert_eq!(world.decide(RetryIdentity::None, &take).0, no_item);
         }));
     }
     let unrelated = |world: &mut World| {
@@ -236,7 +238,7 @@ fn many_groups_that_have_room_cost_only_the_first_takes() {
 fn an_unfinished_take_is_not_remembered_as_answered() {
     let mut world = slow_world();
     let id = world.session(60_000, "worker");
-    let numbered = Client::Session {
+    let numbered = RetryIdentity::Session {
         id,
         seq: RequestSeq::new(1),
         done_through: RequestSeq::new(0),
@@ -259,11 +261,11 @@ fn searching_worker(claim: Option<Operation>) -> (World, TicketId) {
     let mut world = slow_world();
     world.limit("per-tenant", "tenant", 1);
     let holder = world.get(&job(r#"tenant="a""#, 0));
-    let (worker, _) = world.queued(Client::None, wait(r#"host="up""#));
+    let (worker, _) = world.queued(RetryIdentity::None, wait(r#"host="up""#));
     world.push_unwanted(0..20);
     world.run(&push_to(r#"host="up", tenant="a""#, 0));
-    claim.map(|claim| world.queued(Client::None, claim));
-    world.ask(Client::None, give_back(&holder));
+    claim.map(|claim| world.queued(RetryIdentity::None, claim));
+    world.ask(RetryIdentity::None, give_back(&holder));
     assert!(world.has_work());
     world.restart();
     (world, worker)
@@ -276,7 +278,7 @@ fn no_later_claim_overtakes_a_worker_whose_search_is_unfinished() {
     let later_worker = take_by(r#"tenant="a""#, ChannelOrder::RoundRobin, 0);
     for new in [job(r#"tenant="a""#, 0), later_worker] {
         let (mut world, worker) = searching_worker(None);
-        let (answer, events) = world.decide(Client::None, &new);
+        let (answer, events) = world.decide(RetryIdentity::None, &new);
         assert!(matches!(answer, Answer::Refused(_)), "{answer:?}");
         assert_eq!(offers(&events), [worker]);
     }
@@ -285,7 +287,7 @@ fn no_later_claim_overtakes_a_worker_whose_search_is_unfinished() {
 #[test]
 fn a_take_behind_an_unfinished_search_gets_the_item_that_is_left() {
     let (mut world, _) = searching_worker(None);
-    world.ask(Client::None, push_to(r#"host="up""#, 0));
+    world.ask(RetryIdentity::None, push_to(r#"host="up""#, 0));
     let grant = world.get(&take_by(r#"host="up""#, ChannelOrder::Oldest, 0));
     assert_eq!(grant.key(), &channel_of(r#"host="up""#));
 }
@@ -297,12 +299,12 @@ fn a_search_does_not_delay_those_of_another_zone() {
     world.limit("paused", "host", 0);
     world.push_unwanted(0..4 * SEARCH_STEPS_MAX);
     world.run(&wait(""));
-    world.ask(Client::None, set("paused/x", "x", Some(0)));
+    world.ask(RetryIdentity::None, set("paused/x", "x", Some(0)));
     world.zone = 1;
     world.push_unwanted(0..SEARCH_STEPS_MAX / 8);
-    world.ask(Client::None, push_to(r#"host="up""#, 0));
+    world.ask(RetryIdentity::None, push_to(r#"host="up""#, 0));
     world.granted(
-        Client::None,
+        RetryIdentity::None,
         take_by(r#"host="up""#, ChannelOrder::Oldest, 0),
     );
     assert!(world.has_work());
@@ -342,7 +344,7 @@ fn a_channel_with_too_many_limits_returns_when_one_is_removed() {
         world.limit(&n.to_string(), &names(n + 1), 1);
     }
     world.run(&push_to(&names(127), 0));
-    let (worker, _) = world.queued(Client::None, wait(""));
+    let (worker, _) = world.queued(RetryIdentity::None, wait(""));
     world.restart();
     let events = world.run(&Operation::RemoveLimit { name: "0".into() });
     assert_eq!(offers(&events), [worker]);
@@ -350,7 +352,7 @@ fn a_channel_with_too_many_limits_returns_when_one_is_removed() {
 
 /// The outcome of a dry run that must take several short slices.
 fn explained(world: &mut World, operation: &Operation) -> DryRun {
-    let command = world.encode(Validity::ALWAYS, Client::None, operation.clone());
+    let command = world.encode(Validity::ALWAYS, RetryIdentity::None, operation.clone());
     let (command, machine) = (log_codec::decode(&command).unwrap(), &world.machine);
     let (mut scan, mut slices) = (None, 0);
     loop {
@@ -404,7 +406,7 @@ fn a_channel_whose_item_failed_goes_behind_those_that_were_ready() {
 fn a_reopening_ends_with_its_groups_although_no_worker_searches() {
     let (mut world, zone) = (World::new(), ZoneId::new(0));
     world.limit("paused", "name", 0);
-    let item = world.push("a", "", How::default());
+    let item = world.push("a", "", PushOptions::default());
     assert!(world.is_idle());
     world.limit("paused", "name", 1);
     world.run(&Operation::RemoveLimit {

@@ -10,9 +10,9 @@ fn workers_choose_the_order_among_channels() {
         world.push(
             "c",
             "c1",
-            How {
+            PushOptions {
                 priority: 5,
-                ..How::default()
+                ..PushOptions::default()
             },
         );
         world.drain(order)
@@ -35,9 +35,9 @@ fn workers_with_different_selectors_each_reach_all_of_their_channels() {
     for _ in 0..6 {
         for (selector, taken) in selectors.iter().zip(&mut taken) {
             let next = Operation::Acquire(worker(selector, ChannelOrder::RoundRobin, 0));
-            let grant = world.granted(Client::None, next);
+            let grant = world.granted(RetryIdentity::None, next);
             taken.push(world.data_of(&grant));
-            world.ask(Client::None, give_back(&grant));
+            world.ask(RetryIdentity::None, give_back(&grant));
             world.restart();
         }
     }
@@ -53,9 +53,9 @@ fn the_random_order_favours_no_channel() {
     let mut taken = String::new();
     for _ in 0..300 {
         let random = Operation::Acquire(worker("", ChannelOrder::Random, 0));
-        let grant = world.granted(Client::None, random);
+        let grant = world.granted(RetryIdentity::None, random);
         taken += &world.data_of(&grant);
-        world.ask(Client::None, give_back(&grant));
+        world.ask(RetryIdentity::None, give_back(&grant));
     }
     for name in ['a', 'b', 'c'] {
         assert!((70..130).contains(&taken.matches(name).count()), "{taken}");
@@ -66,22 +66,22 @@ fn the_random_order_favours_no_channel() {
 fn the_first_waiting_worker_that_accepts_a_channel_gets_it() {
     let mut world = World::new();
     let selectors = [r#"name="z""#, r#"name>="a""#, "", ""];
-    let tickets = selectors.map(|selector| world.queued(Client::None, wait(selector)).0);
+    let tickets = selectors.map(|selector| world.queued(RetryIdentity::None, wait(selector)).0);
     world.restart();
-    let (_, events) = world.told(Client::None, push("a", "a1", How::default()));
+    let (_, events) = world.told(RetryIdentity::None, push("a", "a1", PushOptions::default()));
     assert_eq!(offers(&events), [tickets[1]]);
     world.push_all(&["a2"]);
     let grant = world.confirmed(tickets[1]);
     assert_eq!(
-        offers(&world.told(Client::None, done(&grant)).1),
+        offers(&world.told(RetryIdentity::None, done(&grant)).1),
         [tickets[2]]
     );
     world.push(
         "b",
         "b1",
-        How {
+        PushOptions {
             delay_ms: 10,
-            ..How::default()
+            ..PushOptions::default()
         },
     );
     assert_eq!(offers(&world.pass(10)), [tickets[3]]);
@@ -100,7 +100,7 @@ fn an_item_that_was_offered_to_an_absent_worker_goes_to_the_next_one() {
     let (absent, _) = world.queued(key(1), wait(""));
     world.node = 2;
     let (next, _) = world.queued(key(2), wait(""));
-    let (answer, events) = world.told(Client::None, push("a", "a1", How::default()));
+    let (answer, events) = world.told(RetryIdentity::None, push("a", "a1", PushOptions::default()));
     assert_eq!(offers(&events), [absent]);
     let Answer::Pushed { item, .. } = answer else {
         panic!("{answer:?}");
@@ -129,7 +129,7 @@ fn an_item_that_was_offered_to_an_absent_worker_goes_to_the_next_one() {
 #[test]
 fn a_wait_without_an_item_says_so() {
     let mut world = World::new();
-    let (ticket, _) = world.queued(Client::None, wait(""));
+    let (ticket, _) = world.queued(RetryIdentity::None, wait(""));
     let refused = Answer::Refused(Refusal::NoItem);
     assert_eq!(ends(&world.pass(3_600_000)), [(ticket, refused)]);
     assert!(world.machine.workers.is_empty());
@@ -147,20 +147,20 @@ fn a_tainted_channel_waits_for_a_worker_that_tolerates_it_or_for_the_end_of_the_
         })
     };
     for name in ["a", "b"] {
-        world.ask(Client::None, taint(name, &taints));
+        world.ask(RetryIdentity::None, taint(name, &taints));
     }
-    let (plain, _) = world.queued(Client::None, wait(""));
+    let (plain, _) = world.queued(RetryIdentity::None, wait(""));
     let tolerant = Acquire {
         tolerates: taints,
         ..worker("", ChannelOrder::Oldest, 9000)
     };
-    let (tolerant, _) = world.queued(Client::None, Operation::Acquire(tolerant));
+    let (tolerant, _) = world.queued(RetryIdentity::None, Operation::Acquire(tolerant));
     world.restart();
-    let (_, events) = world.told(Client::None, push("a", "a1", How::default()));
+    let (_, events) = world.told(RetryIdentity::None, push("a", "a1", PushOptions::default()));
     assert_eq!(offers(&events), [tolerant]);
     world.push_all(&["b1"]);
     assert_eq!(
-        offers(&world.told(Client::None, taint("b", &Tags::NONE)).1),
+        offers(&world.told(RetryIdentity::None, taint("b", &Tags::NONE)).1),
         [plain]
     );
 }
@@ -172,12 +172,15 @@ fn limits_hold_for_the_items_of_a_queue() {
     world.limit("not-b", r#"name="b""#, 0);
     world.push_all(&["a", "b", "c", "d"]);
     let (first, _) = (world.take("a"), world.take("c"));
-    let [next, last] = [(); 2].map(|()| world.queued(Client::None, wait("")).0);
-    assert_eq!(offers(&world.told(Client::None, done(&first)).1), [next]);
+    let [next, last] = [(); 2].map(|()| world.queued(RetryIdentity::None, wait("")).0);
+    assert_eq!(
+        offers(&world.told(RetryIdentity::None, done(&first)).1),
+        [next]
+    );
     let grant = world.confirmed(next);
     assert_eq!(world.data_of(&grant), "d");
     world.limit("not-b", r#"name="b""#, 1);
-    let (_, events) = world.told(Client::None, set("pool/b", r#"name="b""#, Some(1)));
+    let (_, events) = world.told(RetryIdentity::None, set("pool/b", r#"name="b""#, Some(1)));
     assert_eq!(offers(&events), [last]);
 }
 
@@ -185,18 +188,18 @@ fn limits_hold_for_the_items_of_a_queue() {
 fn a_permit_that_another_claim_gives_back_wakes_a_worker() {
     let mut world = World::new();
     world.limit("per-name", "name", 1);
-    let job = world.granted(Client::None, job(r#"name="a""#, 0));
+    let job = world.granted(RetryIdentity::None, job(r#"name="a""#, 0));
     world.push_all(&["a1"]);
-    let (ticket, _) = world.queued(Client::None, wait(""));
+    let (ticket, _) = world.queued(RetryIdentity::None, wait(""));
     assert_eq!(
-        offers(&world.told(Client::None, give_back(&job)).1),
+        offers(&world.told(RetryIdentity::None, give_back(&job)).1),
         [ticket]
     );
 }
 
 /// A claim for one permit of the limits of these pairs.
 pub(super) fn job(text: &str, wait_ms: u64) -> Operation {
-    let parts = Parts::one(pairs(text).limited(1).unwrap(), Shared);
+    let parts = LockSet::one(pairs(text).limited(1).unwrap(), Shared);
     Operation::Acquire(Acquire {
         wait_ms,
         ..Acquire::of(parts, LEASE)
@@ -210,12 +213,12 @@ fn workers_and_claims_get_the_permits_of_a_limit_in_the_order_of_their_arrival()
         let mut world = World::new();
         world.limit("per-host", "host", 1);
         world.limit("per-name", "name", 1);
-        let mut holder = world.granted(Client::None, job(text, 0));
+        let mut holder = world.granted(RetryIdentity::None, job(text, 0));
         world.push_all(&["a1"]);
         let claim = || job(text, 60_000);
         let waiting = [claim(), wait(""), claim(), wait("")];
-        for ticket in waiting.map(|it| world.queued(Client::None, it).0) {
-            let (_, events) = world.told(Client::None, give_back(&holder));
+        for ticket in waiting.map(|it| world.queued(RetryIdentity::None, it).0) {
+            let (_, events) = world.told(RetryIdentity::None, give_back(&holder));
             assert_eq!(offers(&events), [ticket], "{text}");
             holder = world.confirmed(ticket);
         }
@@ -229,15 +232,18 @@ fn a_busy_channel_does_not_keep_a_limit_from_an_earlier_worker() {
     // This name sorts before those of counters, so that a release wakes the channel first.
     let busy = Key::channel("q", Some(&pairs(r#"Name="busy""#))).unwrap();
     for _ in 0..2 {
-        let mut item = push("", "busy", How::default());
+        let mut item = push("", "busy", PushOptions::default());
         if let Operation::Push { channel, .. } = &mut item {
             channel.clone_from(&busy);
         }
-        world.ask(Client::None, item);
+        world.ask(RetryIdentity::None, item);
     }
     let grant = world.take("busy");
     world.push_all(&["a1"]);
-    let (earlier, _) = world.queued(Client::None, wait(r#"name="a""#));
-    world.queued(Client::None, wait(""));
-    assert_eq!(offers(&world.told(Client::None, done(&grant)).1), [earlier]);
+    let (earlier, _) = world.queued(RetryIdentity::None, wait(r#"name="a""#));
+    world.queued(RetryIdentity::None, wait(""));
+    assert_eq!(
+        offers(&world.told(RetryIdentity::None, done(&grant)).1),
+        [earlier]
+    );
 }

@@ -3,13 +3,13 @@
 use super::*;
 use crate::machine::view::HolderView;
 
-fn parts_of(name: &str, mode: Mode) -> Parts {
-    Parts::one(path(name), mode)
+fn parts_of(name: &str, mode: Mode) -> LockSet {
+    LockSet::one(path(name), mode)
 }
 
 impl Workload {
     /// What a holder of the selected lock was granted, or what any earlier holder was.
-    fn held(&self, a: u8, b: u8) -> Option<(Fence, Parts)> {
+    fn held(&self, a: u8, b: u8) -> Option<(Fence, LockSet)> {
         let name = path(["a", "b", "c", "c"][a as usize % 4]);
         let now = self.machine.stamp();
         let view = self.machine.lock_view(ZoneId::new(0), &name, now);
@@ -47,7 +47,7 @@ impl Workload {
         let parts = if b % 32 == 9 {
             parts(a, c)
         } else {
-            Parts::new(named.collect()).unwrap()
+            LockSet::new(named.collect()).unwrap()
         };
         Operation::Convert(Convert {
             fence,
@@ -76,7 +76,10 @@ impl Workload {
                 key: path("c"),
                 capacity: 2,
             },
-            _ => Operation::Acquire(Acquire::of(permits(1, 3), Life::Lease { ttl_ms: 60_000 })),
+            _ => Operation::Acquire(Acquire::of(
+                permits(1, 3),
+                Lifetime::Lease { ttl_ms: 60_000 },
+            )),
         }
     }
 }

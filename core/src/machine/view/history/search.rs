@@ -1,6 +1,6 @@
 //! Searches the events of a zone, in slices.
 
-use super::{EventHead, EventId, EventPage, History, Transition};
+use super::{EventHead, EventId, EventPage, LockEvent, ZoneHistory};
 use crate::base::ids::ZoneId;
 use crate::base::limits::{HISTORY_ANSWER_BYTES, HISTORY_PAGE_MAX};
 use crate::machine::{Machine, ReadBudget};
@@ -17,7 +17,7 @@ pub(crate) struct EventSearch {
     end: EventId,
     /// The last event that was visited.
     visited: Option<EventId>,
-    found: Vec<Transition>,
+    found: Vec<LockEvent>,
     bytes: usize,
     is_cut: bool,
 }
@@ -49,9 +49,9 @@ impl EventSearch {
         (is_meant, passes): (&impl Fn(&[u8]) -> bool, usize),
         budget: &mut ReadBudget,
     ) -> Poll<EventPage> {
-        let none = History::default();
+        let none = ZoneHistory::default();
         let history = machine.history(self.zone);
-        let forgotten = history.map_or(machine.histories.since, History::forgotten);
+        let forgotten = history.map_or(machine.histories.since, ZoneHistory::forgotten);
         let (history, end) = (history.unwrap_or(&none), self.end);
         let Some(asked) = self.after else {
             let earlier = match self.visited {
@@ -81,7 +81,7 @@ impl EventSearch {
     /// Adds the events that fit in one answer, at least one. Returns whether more follow.
     fn visit<'a>(
         &mut self,
-        (history, heads): (&History, impl Iterator<Item = &'a EventHead>),
+        (history, heads): (&ZoneHistory, impl Iterator<Item = &'a EventHead>),
         (is_meant, passes): (&impl Fn(&[u8]) -> bool, usize),
         budget: &mut ReadBudget,
     ) -> Poll<bool> {

@@ -14,16 +14,16 @@ fn server() -> Digests {
     digests
 }
 
-fn digest(slot: u64, hash: u64) -> Digest {
+fn digest(slot: u64, hash: u64) -> StateDigest {
     let slot = Slot::new(slot);
-    Digest { slot, hash }
+    StateDigest { slot, hash }
 }
 
 fn at(ms: u64) -> HostTime {
     HostTime::ZERO.plus(core::time::Duration::from_millis(ms))
 }
 
-fn hear(digests: &mut Digests, ms: u64, node: u64, word: Digest) {
+fn hear(digests: &mut Digests, ms: u64, node: u64, word: StateDigest) {
     let from = (NodeId::new(node), Boot::new(1));
     digests.hear(at(ms), from, word);
 }

@@ -13,16 +13,16 @@ fn at(ms: u64) -> HostTime {
     HostTime::from_nanos(1_000_000_000).plus(Duration::from_millis(ms))
 }
 
-fn genesis() -> Shared {
+fn genesis() -> SharedConfig {
     let member = |node| Member {
         node: NodeId::new(node),
         ..Member::default()
     };
-    Shared::genesis(ClusterId([7; 16]), [1, 2, 3].map(member).into()).unwrap()
+    SharedConfig::genesis(ClusterId([7; 16]), [1, 2, 3].map(member).into()).unwrap()
 }
 
 /// The configuration after a change at `slot`.
-fn changed(shared: &Shared, slot: u64, members_min: u8) -> Shared {
+fn changed(shared: &SharedConfig, slot: u64, members_min: u8) -> SharedConfig {
     let change = Change::Policy(Policy {
         members_min,
         leader_location: String::new(),
@@ -34,7 +34,7 @@ fn changed(shared: &Shared, slot: u64, members_min: u8) -> Shared {
         .unwrap()
 }
 
-fn hear(peers: &mut PeerReports, ms: u64, peer: u64, mark: ConfigVersion, shared: &Shared) {
+fn hear(peers: &mut PeerReports, ms: u64, peer: u64, mark: ConfigVersion, shared: &SharedConfig) {
     peers.hear(at(ms), NodeId::new(peer), mark, shared);
 }
 
@@ -125,8 +125,8 @@ fn too_little_company_ends_nothing_that_was_begun() {
         wanted: 3,
     };
     let session = crate::base::ids::SessionId::new(1);
-    let keep_alive = Ask::KeepAlive { session };
-    let open = Ask::OpenSession {
+    let keep_alive = ClientRequest::KeepAlive { session };
+    let open = ClientRequest::OpenSession {
         ttl_ms: 1000,
         identifier: bytes::Bytes::new(),
         threads: false,
@@ -134,5 +134,8 @@ fn too_little_company_ends_nothing_that_was_begun() {
     };
     assert!(alone.refuses(&open) && !alone.refuses(&keep_alive));
     assert!(NotReady::Draining.refuses(&open) && NotReady::Draining.refuses(&keep_alive));
-    assert!(!NotReady::Draining.refuses(&Ask::Servers), "operators ask");
+    assert!(
+        !NotReady::Draining.refuses(&ClientRequest::Servers),
+        "operators ask"
+    );
 }

@@ -25,14 +25,14 @@ fn waiting_outputs_are_bounded() {
     let mut out = Vec::new();
     let most = u64::try_from(HELD_OUTPUTS_MAX).unwrap();
     for slot in 1..=most + 9 {
-        let until = Until::Record(RecordNo::new(slot));
+        let until = DurabilityBarrier::Record(RecordNo::new(slot));
         outbox.until(until, accepted(2, slot), &mut out);
     }
-    let promise = Until::Promise(BALLOT);
+    let promise = DurabilityBarrier::Promise(BALLOT);
     outbox.until(promise, accepted(3, 1), &mut out);
     assert_eq!((outbox.held_count(), out.len()), (HELD_OUTPUTS_MAX, 0));
     // Outputs that need not wait leave at once.
-    outbox.until(Until::Now, accepted(4, 1), &mut out);
+    outbox.until(DurabilityBarrier::Now, accepted(4, 1), &mut out);
     assert_eq!(out.len(), 1);
     outbox.durable(RecordNo::new(2), &mut out);
     assert_eq!((outbox.held_count(), out.len()), (HELD_OUTPUTS_MAX - 2, 3));
@@ -50,10 +50,10 @@ fn a_waiting_message_is_not_sent_twice() {
     let words = [accepted(2, 7), accepted(2, 8), accepted(3, 7)];
     for _ in 0..1000 {
         for word in [accepted(2, 7), accepted(2, 8), accepted(3, 7)] {
-            outbox.until(Until::Record(record), word, &mut out);
+            outbox.until(DurabilityBarrier::Record(record), word, &mut out);
         }
         for word in [accepted(2, 7), accepted(2, 8), accepted(3, 7)] {
-            outbox.until(Until::Promise(BALLOT), word, &mut out);
+            outbox.until(DurabilityBarrier::Promise(BALLOT), word, &mut out);
         }
     }
     assert_eq!(out, []);
@@ -64,6 +64,6 @@ fn a_waiting_message_is_not_sent_twice() {
     assert_eq!(out, words);
     // An output that has left can be added again.
     out.clear();
-    outbox.until(Until::Record(record), accepted(2, 7), &mut out);
+    outbox.until(DurabilityBarrier::Record(record), accepted(2, 7), &mut out);
     assert_eq!(out, [accepted(2, 7)]);
 }

@@ -23,33 +23,38 @@ const CUTS: [Fault; 5] = [
 ];
 const FULL_DISK: Fault = (3, |world| {
     world.hung = Some(3);
-    world.step(3, Input::Space { space: Space::Full });
-    world.ask(2, Client::None, acquire("missed", 0));
+    world.step(
+        3,
+        Input::Space {
+            space: DiskSpace::Full,
+        },
+    );
+    world.ask(2, RetryIdentity::None, acquire("missed", 0));
 });
 
-fn lock(path: &str, mode: Mode) -> Parts {
-    Parts::one(Key::from_path(path).unwrap(), mode)
+fn lock(path: &str, mode: Mode) -> LockSet {
+    LockSet::one(Key::from_path(path).unwrap(), mode)
 }
 
-fn claim(parts: Parts, life: Life) -> Ask {
-    Ask::Acquire(Acquire {
+fn claim(parts: LockSet, life: Lifetime) -> ClientRequest {
+    ClientRequest::Acquire(Acquire {
         wait_ms: HOUR_MS,
         ..Acquire::of(parts, life)
     })
 }
 
-fn hold(world: &mut World, parts: Parts) -> Proof {
-    let tag = world.ask(2, Client::None, claim(parts, Life::Static));
+fn hold(world: &mut World, parts: LockSet) -> Proof {
+    let tag = world.ask(2, RetryIdentity::None, claim(parts, Lifetime::Static));
     world.run(MS);
     proof(&grant(world, tag))
 }
 
-fn watch(what: Watched) -> Ask {
+fn watch(what: Watched) -> ClientRequest {
     let wait_ms = 50_000;
-    Ask::Watch(Watch { what, wait_ms })
+    ClientRequest::Watch(Watch { what, wait_ms })
 }
 
-fn events(of: Scope) -> Ask {
+fn events(of: Scope) -> ClientRequest {
     let (after, limit) = (None, 10);
     watch(Watched::Locks(EventQuery { of, after, limit }))
 }
@@ -62,32 +67,37 @@ fn ticket(world: &World, tag: Tag) -> TicketId {
 }
 
 /// A claim of each kind that has to wait.
-fn claims(world: &mut World) -> Vec<(Client, Ask)> {
+fn claims(world: &mut World) -> Vec<(RetryIdentity, ClientRequest)> {
     let permit = Mode::Permits { n: 1, capacity: 1 };
     hold(world, lock("a", Mode::Exclusive));
     hold(world, lock("permits", permit));
     hold(world, lock("shared", Mode::Shared));
     let shared = hold(world, lock("shared", Mode::Shared));
     let convert = shared.convert(lock("shared", Mode::Exclusive), HOUR_MS);
-    let item = Parts::next_item("q", None, ChannelOrder::default()).unwrap();
-    let (session, lease) = (open(world, 60_000), Life::Lease { ttl_ms: 10_000 });
+    let item = LockSet::next_item("q", None, ChannelOrder::default()).unwrap();
+    let (session, lease) = (open(world, 60_000), Lifetime::Lease { ttl_ms: 10_000 });
     let a = |life| claim(lock("a", Mode::Exclusive), life);
     alloc::vec![
         (key(1), a(lease)),
-        (key(2), a(Life::Static)),
-        (numbered(session, 1), a(Life::Session)),
-        (numbered(session, 2), a(Life::Static)),
+        (key(2), a(Lifetime::Static)),
+        (numbered(session, 1), a(Lifetime::Session)),
+        (numbered(session, 2), a(Lifetime::Static)),
         (key(3), claim(lock("permits", permit), lease)),
         (key(4), claim(item, lease)),
-        (key(5), Ask::Convert(convert)),
+        (key(5), ClientRequest::Convert(convert)),
     ]
 }
 
 /// Opens a request of each kind that stays open. Returns the claims, and the watches.
-fn open_requests(world: &mut World, node: u64, claims: &[(Client, Ask)]) -> [Vec<Tag>; 2] {
-    let ask = |(client, ask): &(Client, Ask)| world.ask(node, *client, ask.clone());
+fn open_requests(
+    world: &mut World,
+    node: u64,
+    claims: &[(RetryIdentity, ClientRequest)],
+) -> [Vec<Tag>; 2] {
+    let ask =
+        |(client, ask): &(RetryIdentity, ClientRequest)| world.ask(node, *client, ask.clone());
     let mut waits: Vec<Tag> = claims.iter().map(ask).collect();
-    waits.push(world.ask(node, Client::None, acquire("a", HOUR_MS)));
+    waits.push(world.ask(node, RetryIdentity::None, acquire("a", HOUR_MS)));
     world.run(MS * 50);
     let (ticket, position) = (ticket(world, waits[0]), 1);
     let (prefix, selector) = (path_prefix("quiet"), None);
@@ -96,7 +106,7 @@ fn open_requests(world: &mut World, node: u64, claims: &[(Client, Ask)]) -> [Vec
         events(Scope::Locks { prefix, selector }),
         watch(Watched::Position { ticket, position }),
     ];
-    let watches = watches.map(|ask| world.ask(node, Client::None, ask));
+    let watches = watches.map(|ask| world.ask(node, RetryIdentity::None, ask));
     [waits, watches.into()]
 }
 
@@ -110,9 +120,13 @@ fn every_open_request_ends_in_time_and_claims_keep_their_tickets() {
         let tickets: Vec<TicketId> = waits.iter().map(|tag| ticket(&world, *tag)).collect();
         fault(&mut world);
         let (proof, to) = (owned, tickets[0]);
-        let transfer = world.ask(node, key(9), Ask::Transfer { proof, to });
+        let transfer = world.ask(node, key(9), ClientRequest::Transfer { proof, to });
         let key = Key::from_path("a").unwrap();
-        let read = world.ask(node, Client::None, Ask::Read(Query::Inspect { key }));
+        let read = world.ask(
+            node,
+            RetryIdentity::None,
+            ClientRequest::Read(Query::Inspect { key }),
+        );
         world.run(CUT_OFF_NOTICE);
         for tag in waits {
             assert_eq!(world.reply(tag), CUT_OFF, "case {case}, {tag:?}");
@@ -147,7 +161,7 @@ fn an_election_ends_no_request() {
     world.run(MS * 1_000);
     // A stream of events begins its next watch at any time.
     let quiet = Scope::Lock(Key::from_path("quiet").unwrap());
-    open.push(world.ask(3, Client::None, events(quiet)));
+    open.push(world.ask(3, RetryIdentity::None, events(quiet)));
     world.run(MS * 1_000);
     world.cut.clear();
     world.run(CUT_OFF_NOTICE * 2);
@@ -164,7 +178,7 @@ fn a_request_that_could_not_be_sent_waits_for_the_link_or_has_changed_nothing() 
         world.cut.extend([(1, 3), (3, 1)]);
         world.run(MS * 500);
         assert_eq!(world.nodes[&3].view().leader, Some(NodeId::new(1)));
-        let tag = world.ask(3, Client::None, acquire("a", 0));
+        let tag = world.ask(3, RetryIdentity::None, acquire("a", 0));
         if is_mended {
             world.cut.clear();
             world.run(MS * 50);
@@ -172,7 +186,7 @@ fn a_request_that_could_not_be_sent_waits_for_the_link_or_has_changed_nothing() 
         } else {
             world.run(CUT_OFF_NOTICE - MS * 500);
             assert_eq!(world.reply(tag), NO_QUORUM);
-            let tag = world.ask(3, Client::None, acquire("a", 0));
+            let tag = world.ask(3, RetryIdentity::None, acquire("a", 0));
             assert_eq!(world.reply(tag), NO_QUORUM);
         }
     }
@@ -184,8 +198,8 @@ fn a_server_that_returns_takes_nothing_from_clients_that_moved() {
     for (node, fault) in CUTS {
         let mut world = cluster();
         let held = hold(&mut world, lock("a", Mode::Exclusive));
-        let claim = || claim(lock("a", Mode::Exclusive), Life::Static);
-        for client in [key(1), Client::None, key(2)] {
+        let claim = || claim(lock("a", Mode::Exclusive), Lifetime::Static);
+        for client in [key(1), RetryIdentity::None, key(2)] {
             world.ask(node, client, claim());
         }
         world.run(MS);
@@ -193,7 +207,7 @@ fn a_server_that_returns_takes_nothing_from_clients_that_moved() {
         fault(&mut world);
         world.run(CUT_OFF_NOTICE);
         let [second, first] = [key(2), key(1)].map(|client| world.ask(2, client, claim()));
-        world.ask(2, Client::None, Ask::release(held));
+        world.ask(2, RetryIdentity::None, ClientRequest::release(held));
         world.run(MS * 50);
         let first = grant(&world, first);
         world.cut.clear();
@@ -201,7 +215,11 @@ fn a_server_that_returns_takes_nothing_from_clients_that_moved() {
         let lock = view(&mut world, node, "a");
         assert_eq!((lock.holders.len(), lock.waiters.len()), (1, 2));
         assert_eq!(lock.holders[0].fence, first.0.fence);
-        world.ask(2, Client::None, Ask::release(proof(&first)));
+        world.ask(
+            2,
+            RetryIdentity::None,
+            ClientRequest::release(proof(&first)),
+        );
         world.run(MS * 50);
         assert!(grant(&world, second).0.fence > first.0.fence);
     }
@@ -214,7 +232,7 @@ fn many_callers_are_dismissed_in_several_steps() {
     for _ in 0..=DISMISSALS_MAX {
         let quiet = events(Scope::Lock(Key::from_path("quiet").unwrap()));
         for ask in [acquire("a", HOUR_MS), quiet] {
-            let (_, input) = world.request(Client::None, ask);
+            let (_, input) = world.request(RetryIdentity::None, ask);
             world.gathered.push_back(input);
         }
     }
@@ -237,7 +255,7 @@ fn the_log_is_told_of_dismissed_callers_some_at_a_time() {
     let mut world = cluster();
     hold(&mut world, lock("a", Mode::Exclusive));
     for _ in 0..OPEN_MAX + 10 {
-        let (_, input) = world.request(Client::None, acquire("a", HOUR_MS));
+        let (_, input) = world.request(RetryIdentity::None, acquire("a", HOUR_MS));
         world.gathered.push_back(input);
     }
     world.step(3, Input::Tick);

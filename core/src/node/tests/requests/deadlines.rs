@@ -4,7 +4,12 @@ use super::super::rights::samples;
 use super::*;
 use crate::base::limits::DEDUPE_MS;
 
-fn timed(world: &mut World, node: u64, (client, ask): (Client, Ask), timing: Timing) -> Tag {
+fn timed(
+    world: &mut World,
+    node: u64,
+    (client, ask): (RetryIdentity, ClientRequest),
+    timing: RequestTiming,
+) -> Tag {
     let (tag, mut input) = world.request(client, ask);
     if let Input::Request { request, .. } = &mut input {
         request.timing = timing;
@@ -14,10 +19,10 @@ fn timed(world: &mut World, node: u64, (client, ask): (Client, Ask), timing: Tim
     tag
 }
 
-fn after(slot: Slot) -> Timing {
-    Timing {
+fn after(slot: Slot) -> RequestTiming {
+    RequestTiming {
         sent_after: Some(slot),
-        ..Timing::default()
+        ..RequestTiming::default()
     }
 }
 
@@ -32,8 +37,8 @@ fn index_for_retry(world: &World, tag: Tag) -> Slot {
     }
 }
 
-fn push() -> (Client, Ask) {
-    let ask = Ask::Push {
+fn push() -> (RetryIdentity, ClientRequest) {
+    let ask = ClientRequest::Push {
         channel: Key::channel("mails", None).unwrap(),
         data: Bytes::new(),
         replace: false,
@@ -48,7 +53,7 @@ fn push() -> (Client, Ask) {
 /// Lets time pass, and then writes an entry.
 fn pass_busily(world: &mut World, time: Duration) {
     world.run(time);
-    world.ask(1, Client::None, acquire("other", 0));
+    world.ask(1, RetryIdentity::None, acquire("other", 0));
     world.run(MS * 50);
 }
 
@@ -71,15 +76,17 @@ fn every_change_that_could_do_harm_is_refused_when_it_is_late() {
     let old = applied(&world);
     pass_busily(&mut world, REQUEST_PATIENCE + MS * 200);
     let before = applied(&world);
-    let is_exempt = |ask: &Ask| {
+    let is_exempt = |ask: &ClientRequest| {
         matches!(
             ask,
-            Ask::Renew { .. } | Ask::KeepAlive { .. } | Ask::CloseSession { .. }
+            ClientRequest::Renew { .. }
+                | ClientRequest::KeepAlive { .. }
+                | ClientRequest::CloseSession { .. }
         )
     };
     for ask in samples("a") {
         if !ask.is_read() && !is_exempt(&ask) {
-            let tag = timed(&mut world, 2, (Client::None, ask), after(old));
+            let tag = timed(&mut world, 2, (RetryIdentity::None, ask), after(old));
             assert_eq!(index_for_retry(&world, tag), before);
         }
     }
@@ -88,13 +95,13 @@ fn every_change_that_could_do_harm_is_refused_when_it_is_late() {
 #[test]
 fn every_change_that_waited_too_long_at_its_server_is_refused() {
     let mut world = cluster();
-    let timing = Timing {
+    let timing = RequestTiming {
         arrived: Some(world.now),
-        ..Timing::default()
+        ..RequestTiming::default()
     };
     world.run(REQUEST_PATIENCE);
     for ask in samples("a").into_iter().filter(|ask| !ask.is_read()) {
-        let tag = timed(&mut world, 2, (Client::None, ask), timing);
+        let tag = timed(&mut world, 2, (RetryIdentity::None, ask), timing);
         assert_eq!(world.reply(tag), Some(&Reply::Failed(Failure::Stalled)));
     }
 }
@@ -102,9 +109,9 @@ fn every_change_that_waited_too_long_at_its_server_is_refused() {
 #[test]
 fn the_time_at_a_server_counts_from_the_arrival() {
     let mut world = cluster();
-    let timing = Timing {
+    let timing = RequestTiming {
         arrived: Some(world.now),
-        ..Timing::default()
+        ..RequestTiming::default()
     };
     world.run(REQUEST_PATIENCE - MS * 1_000);
     world.is_lost = |_, message| matches!(message, Message::Forward { .. });
@@ -144,17 +151,17 @@ fn the_log_refuses_a_request_that_became_late_behind_its_server() {
 fn a_renewal_that_reaches_its_server_late_does_not_shorten_the_lease() {
     for follows in [None, Some(0)] {
         let mut world = cluster();
-        let tag = world.ask(2, Client::None, acquire("a", 0));
+        let tag = world.ask(2, RetryIdentity::None, acquire("a", 0));
         world.run(MS * 50);
         let held = proof(&grant(&world, tag));
         let mut renew = |ttl_ms, follows| {
             let (proof, ttl_ms) = (held.clone(), Some(ttl_ms));
-            let timing = Timing {
+            let timing = RequestTiming {
                 follows,
-                ..Timing::default()
+                ..RequestTiming::default()
             };
-            let ask = Ask::Renew { proof, ttl_ms };
-            timed(&mut world, 3, (Client::None, ask), timing);
+            let ask = ClientRequest::Renew { proof, ttl_ms };
+            timed(&mut world, 3, (RetryIdentity::None, ask), timing);
             view(&mut world, 1, "a").holders[0].remaining_ms.unwrap()
         };
         assert!(renew(60_000, None) > 59_000);

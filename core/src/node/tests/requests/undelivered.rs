@@ -6,10 +6,10 @@ use crate::node::input::Admin;
 use crate::query::SessionContents;
 
 /// A claim without a timeout.
-fn forever(name: &str, wait_ms: u64) -> Ask {
+fn forever(name: &str, wait_ms: u64) -> ClientRequest {
     match acquire(name, wait_ms) {
-        Ask::Acquire(acquire) => Ask::Acquire(Acquire {
-            life: Life::Static,
+        ClientRequest::Acquire(acquire) => ClientRequest::Acquire(Acquire {
+            life: Lifetime::Static,
             ..acquire
         }),
         other => other,
@@ -22,17 +22,17 @@ fn is_held(world: &mut World, name: &str) -> bool {
 
 /// Requests two locks at servers 2 and 3, and disconnects before the answers. One lock is free, and
 /// the other one is released meanwhile. Messages on the `late` link arrive only afterwards.
-fn vanish(world: &mut World, clients: [Client; 2], late: (u64, u64)) {
+fn vanish(world: &mut World, clients: [RetryIdentity; 2], late: (u64, u64)) {
     world.cut.push((1, 2)); // the answer will be late
     let at_once = world.ask(2, clients[0], forever("a", 0));
     world.step(2, gone(at_once));
     world.cut.clear();
-    let held = world.ask(1, Client::None, acquire("b", 0));
+    let held = world.ask(1, RetryIdentity::None, acquire("b", 0));
     let waits = world.ask(3, clients[1], forever("b", 60_000));
     world.run(MS * 500);
     world.cut.push(late);
     let proof = proof(&grant(world, held));
-    world.ask(2, Client::None, Ask::release(proof));
+    world.ask(2, RetryIdentity::None, ClientRequest::release(proof));
     world.run(MS * 5);
     world.step(3, gone(waits));
     world.deliver();
@@ -77,8 +77,8 @@ fn a_static_lock_that_was_asked_for_twice_in_vain_is_free_after_a_while() {
 /// What a client finds in its session when it comes back.
 fn contents(world: &mut World, session: SessionId) -> SessionContents {
     let after = Fence::default();
-    let ask = Ask::Read(Query::SessionContents { session, after });
-    let tag = world.ask(1, Client::None, ask);
+    let ask = ClientRequest::Read(Query::SessionContents { session, after });
+    let tag = world.ask(1, RetryIdentity::None, ask);
     world.run(MS * 300);
     match world.reply(tag) {
         Some(Reply::SessionContents {
@@ -116,7 +116,7 @@ fn a_static_lock_that_a_client_does_not_wait_for_any_more_lives_with_its_session
     for restarts in [false, true] {
         let mut world = cluster();
         let session = open(&mut world, 20_000);
-        let held = world.ask(1, Client::None, acquire("a", 0));
+        let held = world.ask(1, RetryIdentity::None, acquire("a", 0));
         let waits = world.ask(3, numbered(session, 1), forever("a", 60_000));
         world.run(MS * 50);
         if restarts {
@@ -127,7 +127,7 @@ fn a_static_lock_that_a_client_does_not_wait_for_any_more_lives_with_its_session
         }
         world.run(MS * 2_000);
         let proof = proof(&grant(&world, held));
-        world.ask(2, Client::None, Ask::release(proof));
+        world.ask(2, RetryIdentity::None, ClientRequest::release(proof));
         world.run(MS * 50);
         assert_eq!(contents(&mut world, session).grants.len(), 1);
         world.run(MS * 19_000);
@@ -140,12 +140,12 @@ fn a_static_lock_that_a_client_does_not_wait_for_any_more_lives_with_its_session
 fn a_static_lock_whose_server_died_with_the_client_is_not_granted_to_them() {
     let mut world = cluster();
     let session = open(&mut world, 20_000);
-    let held = world.ask(1, Client::None, acquire("a", 0));
+    let held = world.ask(1, RetryIdentity::None, acquire("a", 0));
     world.ask(3, numbered(session, 1), forever("a", 60_000));
     world.run(MS * 50);
     world.nodes.remove(&3);
     let proof = proof(&grant(&world, held));
-    world.ask(2, Client::None, Ask::release(proof));
+    world.ask(2, RetryIdentity::None, ClientRequest::release(proof));
     world.run(MS * 21_000);
     world.start(3);
     world.run(MS * 2_000);
@@ -164,7 +164,7 @@ fn a_static_lock_that_a_session_asks_for_again_outlives_the_session() {
         let again = world.ask(1, numbered(session, seq), forever(name, 0));
         world.run(MS * 50);
         let grant = grant(&world, again).0;
-        assert_eq!((grant.life, grant.remaining_ms), (Life::Static, None));
+        assert_eq!((grant.life, grant.remaining_ms), (Lifetime::Static, None));
     }
     world.run(MS * 30_000);
     for name in ["a", "b"] {
@@ -178,7 +178,7 @@ fn a_static_lock_that_a_session_asks_for_again_outlives_the_session() {
 fn a_late_copy_of_a_session_s_request_takes_nothing_from_its_client() {
     let mut world = cluster();
     let session = open(&mut world, 60_000);
-    let held = world.ask(1, Client::None, forever("a", 0));
+    let held = world.ask(1, RetryIdentity::None, forever("a", 0));
     world.is_lost = |from, message| from == 3 && matches!(message, Message::Forward { .. });
     let first = world.ask(3, numbered(session, 1), forever("a", 600_000));
     world.run(MS * 300);
@@ -188,20 +188,20 @@ fn a_late_copy_of_a_session_s_request_takes_nothing_from_its_client() {
     world.is_lost = |_, _| false;
     world.run(MS * 3_000);
     let proof = proof(&grant(&world, held));
-    world.ask(1, Client::None, Ask::release(proof));
+    world.ask(1, RetryIdentity::None, ClientRequest::release(proof));
     world.run(MS * 2_000);
-    assert_eq!(grant(&world, again).0.life, Life::Static);
+    assert_eq!(grant(&world, again).0.life, Lifetime::Static);
     assert!(contents(&mut world, session).grants.is_empty());
 }
 
 #[test]
 fn a_lost_answer_ends_no_lock_that_a_second_connection_got() {
     let mut world = cluster();
-    let held = world.ask(1, Client::None, acquire("a", 0));
+    let held = world.ask(1, RetryIdentity::None, acquire("a", 0));
     let [first, second] = [(); 2].map(|()| world.ask(3, key(1), forever("a", 60_000)));
     world.run(MS * 50);
     let proof = proof(&grant(&world, held));
-    world.ask(1, Client::None, Ask::release(proof));
+    world.ask(1, RetryIdentity::None, ClientRequest::release(proof));
     world.run(MS * 50);
     assert_eq!(grant(&world, second).0.remaining_ms, None);
     // The HTTP API reports an answer whose connection has closed.
@@ -210,7 +210,11 @@ fn a_lost_answer_ends_no_lock_that_a_second_connection_got() {
     };
     if let Some(lost) = unheard {
         world.principal = Principal::Itself;
-        world.ask(3, Client::None, Ask::Admin(Admin::Unheard(lost)));
+        world.ask(
+            3,
+            RetryIdentity::None,
+            ClientRequest::Admin(Admin::Unheard(lost)),
+        );
         world.principal = Principal::Local;
     }
     world.run(POSITION_KEPT + MS * 1_000);
@@ -221,12 +225,12 @@ fn a_lost_answer_ends_no_lock_that_a_second_connection_got() {
 fn a_static_claim_that_leaves_with_a_202_is_not_answered_with_a_session_lock() {
     let mut world = cluster();
     let session = open(&mut world, 60_000);
-    let held = world.ask(1, Client::None, acquire("a", 0));
+    let held = world.ask(1, RetryIdentity::None, acquire("a", 0));
     let tag = world.ask(3, numbered(session, 1), forever("a", 60_000));
     world.run(MS * 50);
     world.cut.push((1, 3)); // server 3 hears late of the offer
     let proof = proof(&grant(&world, held));
-    world.ask(1, Client::None, Ask::release(proof));
+    world.ask(1, RetryIdentity::None, ClientRequest::release(proof));
     world.run(MS * 5);
     world.step(3, Input::Gone { tag, returns: true });
     world.run(MS * 5);
@@ -235,7 +239,7 @@ fn a_static_claim_that_leaves_with_a_202_is_not_answered_with_a_session_lock() {
     assert!(matches!(world.answer(tag), Answer::Queued { .. }));
     let again = world.ask(3, numbered(session, 1), forever("a", 0));
     world.run(MS * 50);
-    assert_eq!(grant(&world, again).0.life, Life::Static);
+    assert_eq!(grant(&world, again).0.life, Lifetime::Static);
 }
 
 #[test]
@@ -251,7 +255,7 @@ fn a_copy_after_its_time_does_not_keep_a_static_lock() {
     let late = core::mem::take(&mut world.net);
     world.step(3, gone(again));
     world.run(MS * 11_000);
-    world.ask(1, Client::None, acquire("other", 0)); // agreed time reaches server 3
+    world.ask(1, RetryIdentity::None, acquire("other", 0)); // agreed time reaches server 3
     world.run(MS * 2_000);
     world.net.extend(late);
     world.run(POSITION_KEPT * 2);
@@ -261,7 +265,7 @@ fn a_copy_after_its_time_does_not_keep_a_static_lock() {
 #[test]
 fn an_overtaken_copy_is_not_cancelled_with_the_later_one() {
     let mut world = cluster();
-    world.ask(1, Client::None, forever("a", 0));
+    world.ask(1, RetryIdentity::None, forever("a", 0));
     let (stays, input) = world.request(key(1), acquire("a", 600_000));
     world.step(3, input);
     let late = core::mem::take(&mut world.net);

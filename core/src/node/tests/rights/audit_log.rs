@@ -6,10 +6,10 @@ use crate::config::Unauthenticated;
 #[test]
 fn the_audit_log_hears_of_refusals_and_of_what_the_token_key_and_admins_do() {
     let mut world = world();
-    let mut told = |principal, ask: Ask| {
+    let mut told = |principal, ask: ClientRequest| {
         world.notes.clear();
         world.principal = principal;
-        let tag = world.ask(1, Client::None, ask);
+        let tag = world.ask(1, RetryIdentity::None, ask);
         world.run(MS * 20);
         assert!(world.reply(tag).is_some());
         let notes = world.notes.iter().map(|(_, note)| note);
@@ -20,16 +20,16 @@ fn the_audit_log_hears_of_refusals_and_of_what_the_token_key_and_admins_do() {
         told.collect::<Vec<_>>()
     };
     let allowed = |user: &str, verb, lock: Option<&str>| {
-        Vec::from([Finding::Allowed {
+        Vec::from([AuditReason::Allowed {
             user: user.into(),
             verb,
             lock: lock.map(path),
             zone: "default".into(),
         }])
     };
-    let inspect = |lock| Ask::Read(Query::Inspect { key: path(lock) });
+    let inspect = |lock| ClientRequest::Read(Query::Inspect { key: path(lock) });
     let force = || {
-        Ask::Force(Force {
+        ClientRequest::Force(Force {
             key: path("deploy/prod"),
             fence: Fence::new(1),
             after_ms: None,
@@ -48,16 +48,16 @@ fn the_audit_log_hears_of_refusals_and_of_what_the_token_key_and_admins_do() {
         told(key_of("admin"), allow()),
         allowed("admin", Verb::Admin, None)
     );
-    let backup = told(key_of("admin"), Ask::Read(Query::Snapshot));
+    let backup = told(key_of("admin"), ClientRequest::Read(Query::Snapshot));
     assert_eq!(backup, allowed("admin", Verb::Admin, None));
     // Each refusal is reported. The log itself limits the number of lines.
     for _ in 0..3 {
         let refused = told(key_of("read"), force());
-        let [Finding::Refused(forbidden)] = &refused[..] else {
+        let [AuditReason::Refused(forbidden)] = &refused[..] else {
             panic!("{refused:?}");
         };
         assert_eq!((&*forbidden.user, forbidden.verb), ("read", Verb::Force));
     }
-    let unknown = [Finding::Unknown(Unauthenticated::UnknownKey)];
+    let unknown = [AuditReason::Unknown(Unauthenticated::UnknownKey)];
     assert_eq!(told(key_of("unknown"), inspect("deploy/prod")), unknown);
 }

@@ -19,7 +19,7 @@ fn three() -> (World, u64) {
 
 fn ask_at(world: &mut World, node: u64, lock: &str) -> Tag {
     world.principal = key_of("ci");
-    let tag = world.ask(node, Client::None, acquire(lock, 0));
+    let tag = world.ask(node, RetryIdentity::None, acquire(lock, 0));
     world.principal = Principal::Local;
     tag
 }
@@ -79,7 +79,7 @@ fn a_replaced_api_key_gets_no_lock_by_asking_twice() {
     let (mut world, far) = three();
     world.isolate(far);
     world.principal = key_of("ci");
-    let client = Client::Key(RequestId::new(7));
+    let client = RetryIdentity::Key(RequestId::new(7));
     let tags = [(); 2].map(|()| world.ask(far, client, acquire(LOCK, 0)));
     world.principal = Principal::Local;
     configure(&mut world, only_another_key("ci"));
@@ -119,7 +119,11 @@ fn a_server_that_was_cut_off_ends_no_session_without_the_right() {
         world.isolate(far);
         world.principal = key_of("olga");
         let cause = cause();
-        let tag = world.ask(far, Client::None, Ask::Kill(Kill { session, cause }));
+        let tag = world.ask(
+            far,
+            RetryIdentity::None,
+            ClientRequest::Kill(Kill { session, cause }),
+        );
         world.principal = Principal::Local;
         assert_eq!(world.reply(tag), None);
         if is_removed {
@@ -141,7 +145,11 @@ fn a_replaced_api_key_makes_no_lease_longer() {
     world.isolate(far);
     world.principal = key_of("ci");
     let ttl_ms = Some(3_600_000);
-    world.ask(far, Client::None, Ask::Renew { proof, ttl_ms });
+    world.ask(
+        far,
+        RetryIdentity::None,
+        ClientRequest::Renew { proof, ttl_ms },
+    );
     world.principal = Principal::Local;
     configure(&mut world, only_another_key("ci"));
     heal(&mut world);

@@ -57,7 +57,7 @@ fn the_advised_right_is_valid_and_covers_all_that_the_request_takes() {
 
 #[test]
 fn a_name_that_no_zone_can_have_is_in_no_refusal() {
-    let ask = Ask::Elsewhere {
+    let ask = ClientRequest::Elsewhere {
         zone: "x\nusers changed".into(),
         ask: Box::new(acquire("deploy/prod", 0)),
     };

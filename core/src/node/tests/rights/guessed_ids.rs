@@ -23,13 +23,13 @@ fn a_user_learns_nothing_of_a_claim_that_comes_after_the_query() {
             ticket: TicketId::new(number),
             position: 1,
         };
-        Ask::Watch(Watch {
+        ClientRequest::Watch(Watch {
             what,
             wait_ms: 1_000,
         })
     };
     let asked: Vec<Tag> = coming(&world)
-        .map(|number| world.ask(1, Client::None, watch(number)))
+        .map(|number| world.ask(1, RetryIdentity::None, watch(number)))
         .collect();
     let waits = ask_as(&mut world, "", acquire(HIDDEN, 10_000));
     let Reply::Decided {
@@ -44,7 +44,11 @@ fn a_user_learns_nothing_of_a_claim_that_comes_after_the_query() {
     let heard: Vec<&Reply> = heard.collect();
     let is_none = |reply: &&Reply| matches!(reply, Reply::Position { place: None, .. });
     assert!(!heard.is_empty() && heard.iter().all(is_none), "{heard:?}");
-    let known = ask_as(&mut world, "", Ask::Stale(Query::Position { ticket }));
+    let known = ask_as(
+        &mut world,
+        "",
+        ClientRequest::Stale(Query::Position { ticket }),
+    );
     assert!(matches!(known, Reply::Position { place: Some(_), .. }));
 }
 
@@ -64,7 +68,7 @@ fn only_a_right_for_all_locks_ends_a_session_without_locks() {
     let session = recheck::open(&mut world, "lock", false);
     let kill = || {
         let cause = cause();
-        Ask::Kill(Kill { session, cause })
+        ClientRequest::Kill(Kill { session, cause })
     };
     let hidden = refusal(ask_as(&mut world, "force", kill()));
     assert_eq!(hidden, Refusal::NoSuchSession);
@@ -81,24 +85,24 @@ fn only_a_right_for_all_locks_ends_a_session_without_locks() {
 fn what_is_not_there_yet_is_not_taken_from_others() {
     let mut world = world();
     let fence = granted(&mut world, "", acquire("deploy/prod", 0)).fence;
-    let cancel = |number| Ask::Cancel {
+    let cancel = |number| ClientRequest::Cancel {
         ticket: TicketId::new(number),
     };
     let kill = |number: u64| {
-        Ask::Kill(Kill {
+        ClientRequest::Kill(Kill {
             session: SessionId::new(number.into()),
             cause: cause(),
         })
     };
     let force = |_| {
-        Ask::Force(Force {
+        ClientRequest::Force(Force {
             key: path("deploy/prod"),
             fence: Fence::new(fence.get() + 1),
             after_ms: None,
             cause: cause(),
         })
     };
-    let asks: [(&str, &dyn Fn(u64) -> Ask); 3] =
+    let asks: [(&str, &dyn Fn(u64) -> ClientRequest); 3] =
         [("lock", &cancel), ("force", &kill), ("force", &force)];
     for (user, ask) in asks {
         let ask = ask(coming(&world).next().unwrap());
@@ -132,12 +136,14 @@ fn a_made_up_token_and_a_guessed_fence_tell_nothing_of_hidden_grants() {
     let asks = |fence| {
         let proof = || made_up(fence);
         [
-            Ask::Renew {
+            ClientRequest::Renew {
                 proof: proof(),
                 ttl_ms: None,
             },
-            Ask::Convert(proof().convert(Parts::one(path("deploy/prod"), Mode::Shared), 0)),
-            Ask::Force(Force {
+            ClientRequest::Convert(
+                proof().convert(LockSet::one(path("deploy/prod"), Mode::Shared), 0),
+            ),
+            ClientRequest::Force(Force {
                 key: path("deploy/prod"),
                 fence,
                 after_ms: None,
@@ -147,7 +153,7 @@ fn a_made_up_token_and_a_guessed_fence_tell_nothing_of_hidden_grants() {
     };
     for (ask, of_none) in asks(hidden.fence).into_iter().zip(asks(never)) {
         let user = match ask {
-            Ask::Force(_) => "force",
+            ClientRequest::Force(_) => "force",
             _ => "lock",
         };
         let said = |reply| match reply {
@@ -175,9 +181,9 @@ fn a_claim_that_is_explained_is_as_unknown_as_one_that_never_was() {
         panic!("{waits:?}");
     };
     let mut explain = |ticket| {
-        let ask = Box::new(Ask::Cancel { ticket });
+        let ask = Box::new(ClientRequest::Cancel { ticket });
         let is_stale = true;
-        match ask_as(&mut world, "lock", Ask::Explain { ask, is_stale }) {
+        match ask_as(&mut world, "lock", ClientRequest::Explain { ask, is_stale }) {
             Reply::DryRun { outcome, .. } => outcome,
             other => panic!("{other:?}"),
         }
@@ -190,7 +196,7 @@ fn a_claim_that_is_explained_is_as_unknown_as_one_that_never_was() {
 fn users_name_their_requests_without_regard_to_each_other() {
     let mut world = world();
     add_user(&mut world, "other", right(Verb::Lock, "deploy/*", Some(0)));
-    let client = Client::Key(RequestId::new(17));
+    let client = RetryIdentity::Key(RequestId::new(17));
     let mut ask = |user, lock: &str| {
         world.principal = key_of(user);
         let tag = world.ask(1, client, acquire(lock, 0));
@@ -213,7 +219,7 @@ fn users_name_their_requests_without_regard_to_each_other() {
 
 /// Opens a session that holds a lock, for a user or for a client without one.
 pub(super) fn session_with(world: &mut World, user: &str, lock: &str) -> SessionId {
-    let open = Ask::OpenSession {
+    let open = ClientRequest::OpenSession {
         ttl_ms: 60_000,
         identifier: Bytes::copy_from_slice(lock.as_bytes()),
         threads: false,
@@ -240,7 +246,7 @@ pub(super) fn ask_in(
     lock: &str,
 ) -> Answer {
     let (seq, done_through) = (RequestSeq::new(seq), RequestSeq::default());
-    let client = Client::Session {
+    let client = RetryIdentity::Session {
         id,
         seq,
         done_through,
@@ -248,10 +254,10 @@ pub(super) fn ask_in(
     if !user.is_empty() {
         world.principal = key_of(user);
     }
-    let part = Parts::one(path(lock), Mode::Exclusive);
-    let claim = Ask::Acquire(Acquire {
+    let part = LockSet::one(path(lock), Mode::Exclusive);
+    let claim = ClientRequest::Acquire(Acquire {
         wait_ms: 10_000,
-        ..Acquire::of(part, Life::Session)
+        ..Acquire::of(part, Lifetime::Session)
     });
     let tag = world.ask(1, client, claim);
     world.run(MS * 20);
@@ -284,7 +290,7 @@ fn listed_behind_hidden(world: &mut World) -> usize {
         limit: 10,
         ..Listing::default()
     };
-    match ask_as(world, "read", Ask::Read(Query::List(listing))) {
+    match ask_as(world, "read", ClientRequest::Read(Query::List(listing))) {
         Reply::Locks { page, .. } => page.locks.len(),
         other => panic!("{other:?}"),
     }

@@ -20,25 +20,25 @@ fn is_allowed(rules: &[(usize, usize, usize)], user: usize, verb: Verb, lock: &s
     })
 }
 
-fn asked(kind: usize, lock: &str) -> Ask {
+fn asked(kind: usize, lock: &str) -> ClientRequest {
     let key = path(lock);
     match kind {
         0 => acquire(lock, 0),
-        1 => Ask::Pass { key, fence: None },
-        2 => Ask::Force(Force {
+        1 => ClientRequest::Pass { key, fence: None },
+        2 => ClientRequest::Force(Force {
             key,
             fence: Fence::new(1),
             after_ms: None,
             cause: cause(),
         }),
-        3 => Ask::Write {
+        3 => ClientRequest::Write {
             write: Box::new(Write {
                 value: Some(Bytes::from_static(b"x")),
                 ..Write::on(key)
             }),
             proof: None,
         },
-        _ => Ask::Resize { key, capacity: 2 },
+        _ => ClientRequest::Resize { key, capacity: 2 },
     }
 }
 

@@ -25,7 +25,7 @@ fn rated(locks: &str, rate: u32) -> Right {
 }
 
 /// A service sends a request on behalf of its user `other`.
-fn ask_for(world: &mut World, other: &str, service: &str, ask: Ask) -> Reply {
+fn ask_for(world: &mut World, other: &str, service: &str, ask: ClientRequest) -> Reply {
     world.on_behalf_of = Some(other.into());
     let reply = ask_as(world, service, ask);
     world.on_behalf_of = None;
@@ -50,11 +50,11 @@ fn a_user_begins_so_much_in_a_second_and_keeps_what_there_is() {
                 tenure user allow 'lock' 'lock LOCKS' --rate N";
     assert_eq!(refused.to_string(), text);
     granted(&mut world, "admin", acquire("deploy/c", 0));
-    let renew = Ask::Renew {
+    let renew = ClientRequest::Renew {
         proof: proof.clone(),
         ttl_ms: None,
     };
-    for ask in [renew, Ask::Release { proof, all: false }] {
+    for ask in [renew, ClientRequest::Release { proof, all: false }] {
         let reply = ask_as(&mut world, "lock", ask);
         assert!(matches!(reply, Reply::Decided { .. }), "{reply:?}");
     }
@@ -63,7 +63,7 @@ fn a_user_begins_so_much_in_a_second_and_keeps_what_there_is() {
 }
 
 fn session_of(world: &mut World, user: &str) -> SessionId {
-    let open = Ask::OpenSession {
+    let open = ClientRequest::OpenSession {
         ttl_ms: 60_000,
         identifier: Bytes::new(),
         threads: true,
@@ -79,7 +79,7 @@ fn session_of(world: &mut World, user: &str) -> SessionId {
 }
 
 /// The answer to a claim of the user `lock`, by which a retry is recognized.
-fn claimed(world: &mut World, client: Client, lock: &str) -> Reply {
+fn claimed(world: &mut World, client: RetryIdentity, lock: &str) -> Reply {
     world.principal = key_of("lock");
     let tag = world.ask(1, client, acquire(lock, 60_000));
     world.run(MS * 20);
@@ -101,8 +101,8 @@ fn a_request_that_is_sent_again_does_not_count() {
     let session = session_of(&mut world, "lock");
     granted(&mut world, "admin", acquire("deploy/held", 0));
     limit(&mut world, "lock", 0, 1);
-    let key = |number| Client::Key(RequestId::new(number));
-    let numbered = |seq| Client::Session {
+    let key = |number| RetryIdentity::Key(RequestId::new(number));
+    let numbered = |seq| RetryIdentity::Session {
         id: session,
         seq: RequestSeq::new(seq),
         done_through: RequestSeq::default(),
@@ -165,12 +165,12 @@ fn a_service_has_its_rights_and_each_of_its_users_a_quota() {
         panic!("bob may not")
     };
     assert_eq!(no.user, "lock+bob");
-    let me = ask_for(&mut world, "bob", "lock", Ask::Me);
+    let me = ask_for(&mut world, "bob", "lock", ClientRequest::Me);
     assert!(
         matches!(me, Reply::Me { user, rights, .. } if user == "lock+bob" && rights.len() == 1)
     );
     for (other, user) in [("bob", ""), ("", "lock"), ("a+b", "lock")] {
-        let refused = failure(ask_for(&mut world, other, user, Ask::Me));
+        let refused = failure(ask_for(&mut world, other, user, ClientRequest::Me));
         assert!(matches!(refused, Failure::Invalid(_)), "{refused:?}");
     }
 }
@@ -191,13 +191,18 @@ fn a_service_that_gets_a_limit_keeps_the_locks_of_its_users() {
     let session = session_with(&mut world, "lock", "deploy/s");
     world.on_behalf_of = None;
     limit(&mut world, "lock", 5, 0);
-    let renew = Ask::Renew {
+    let renew = ClientRequest::Renew {
         proof: Proof::of(&grant, token),
         ttl_ms: None,
     };
     let renewed = decided(ask_for(&mut world, "alice", "lock", renew));
     assert!(matches!(renewed, Answer::Renewed { .. }), "{renewed:?}");
-    let kept = ask_for(&mut world, "alice", "lock", Ask::KeepAlive { session });
+    let kept = ask_for(
+        &mut world,
+        "alice",
+        "lock",
+        ClientRequest::KeepAlive { session },
+    );
     assert!(matches!(decided(kept), Answer::KeptAlive { .. }));
     let more = ask_for(&mut world, "alice", "lock", acquire("deploy/b", 0));
     assert!(is_forbidden(&more), "{more:?}");
@@ -217,7 +222,7 @@ fn a_user_of_a_service_sees_waits_and_cancels_by_its_own_rights() {
         granted(&mut world, "", acquire(lock, 0));
     }
     let list = || {
-        Ask::Read(Query::List(Listing {
+        ClientRequest::Read(Query::List(Listing {
             limit: 10,
             ..Listing::default()
         }))
@@ -231,12 +236,12 @@ fn a_user_of_a_service_sees_waits_and_cancels_by_its_own_rights() {
 
     world.on_behalf_of = Some("alice".into());
     world.principal = key_of("lock");
-    let waits = world.ask(1, Client::None, acquire("deploy/b", 60_000));
+    let waits = world.ask(1, RetryIdentity::None, acquire("deploy/b", 60_000));
     world.run(MS * 20);
     let Answer::Queued { ticket, .. } = *world.answer(waits) else {
         panic!("{:?}", world.answer(waits));
     };
-    let cancelled = ask_for(&mut world, "bob", "lock", Ask::Cancel { ticket });
+    let cancelled = ask_for(&mut world, "bob", "lock", ClientRequest::Cancel { ticket });
     assert!(is_forbidden(&cancelled), "{cancelled:?}");
     configure(&mut world, Change::Disallow(of_users));
     let Some(Reply::Failed(Failure::Forbidden(no))) = world.reply(waits) else {
@@ -252,7 +257,7 @@ fn what_never_began_counts_for_no_rate() {
     let (name, rate) = ("default".into(), NonZeroU32::new(1));
     configure(&mut world, Change::Rate { name, rate });
     let held = granted(&mut world, "admin", acquire("deploy/a", 0));
-    let write = |proof| Ask::Write {
+    let write = |proof| ClientRequest::Write {
         write: Box::new(Write {
             value: Some(Bytes::from_static(b"x")),
             ..Write::on(path("deploy/a"))
@@ -299,7 +304,7 @@ fn copies_of_a_request_count_as_one_also_after_their_callers_left() {
     world.run(MS * 5_000);
     add_user(&mut world, "ci", rated("a/*", 1));
     world.principal = key_of("ci");
-    let client = Client::Key(RequestId::new(7));
+    let client = RetryIdentity::Key(RequestId::new(7));
     let send = |world: &mut World| {
         let (tag, input) = world.request(client, acquire("a/1", 0));
         world.step(1, input);

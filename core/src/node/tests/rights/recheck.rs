@@ -10,7 +10,7 @@ const WAIT_MS: u64 = 60_000;
 pub(super) const LOCK: &str = "deploy/prod";
 
 pub(super) fn open(world: &mut World, user: &str, threads: bool) -> SessionId {
-    let open = Ask::OpenSession {
+    let open = ClientRequest::OpenSession {
         ttl_ms: WAIT_MS,
         identifier: Bytes::new(),
         threads,
@@ -28,19 +28,23 @@ pub(super) fn open(world: &mut World, user: &str, threads: bool) -> SessionId {
 }
 
 /// The ways in which a waiting claim can identify its client.
-fn clients(world: &mut World, user: &str) -> [Client; 3] {
+fn clients(world: &mut World, user: &str) -> [RetryIdentity; 3] {
     let id = open(world, user, false);
     let (seq, done_through) = (RequestSeq::new(1), RequestSeq::default());
-    let numbered = Client::Session {
+    let numbered = RetryIdentity::Session {
         id,
         seq,
         done_through,
     };
-    [Client::None, Client::Key(RequestId::new(7)), numbered]
+    [
+        RetryIdentity::None,
+        RetryIdentity::Key(RequestId::new(7)),
+        numbered,
+    ]
 }
 
 /// A user requests the lock in each of these ways, while a client without a user holds it.
-fn wait(world: &mut World, user: &str, clients: &[Client]) -> Vec<Tag> {
+fn wait(world: &mut World, user: &str, clients: &[RetryIdentity]) -> Vec<Tag> {
     world.principal = key_of(user);
     let asks = clients.iter();
     let tags: Vec<Tag> = asks
@@ -90,7 +94,7 @@ fn a_user_that_loses_its_right_waits_no_more() {
         let held = granted(&mut world, "", acquire(LOCK, 0));
         let clients = clients(&mut world, "lock");
         let barred = wait(&mut world, "lock", &clients);
-        let stays = wait(&mut world, "other", &[Client::None]);
+        let stays = wait(&mut world, "other", &[RetryIdentity::None]);
         configure(&mut world, removal.clone());
         for tag in barred {
             let is_told = match world.reply(tag) {
@@ -104,7 +108,7 @@ fn a_user_that_loses_its_right_waits_no_more() {
             };
             assert!(is_told, "{:?}", world.reply(tag));
         }
-        ask_as(&mut world, "", Ask::release(held));
+        ask_as(&mut world, "", ClientRequest::release(held));
         world.run(MS * 100);
         let granted = world.reply(stays[0]);
         let Some(Reply::Decided {
@@ -116,7 +120,7 @@ fn a_user_that_loses_its_right_waits_no_more() {
             panic!("{granted:?}");
         };
         let held = Proof::of(grant, *token);
-        ask_as(&mut world, "", Ask::release(held));
+        ask_as(&mut world, "", ClientRequest::release(held));
         world.run(MS * 100);
         assert!(is_free(&world));
     }
@@ -128,7 +132,7 @@ fn a_session_that_may_not_enter_its_lock_again_keeps_it() {
     let held = granted(&mut world, "", acquire(LOCK, 0));
     let id = open(&mut world, "lock", true);
     let enter = |world: &mut World, seq| {
-        let client = Client::Session {
+        let client = RetryIdentity::Session {
             id,
             seq: RequestSeq::new(seq),
             done_through: RequestSeq::default(),
@@ -136,10 +140,10 @@ fn a_session_that_may_not_enter_its_lock_again_keeps_it() {
         let claim = Acquire {
             wait_ms: WAIT_MS,
             reentrant: true,
-            ..Acquire::of(Parts::one(path(LOCK), Mode::Exclusive), Life::Session)
+            ..Acquire::of(LockSet::one(path(LOCK), Mode::Exclusive), Lifetime::Session)
         };
         world.principal = key_of("lock");
-        let tag = world.ask(1, client, Ask::Acquire(claim));
+        let tag = world.ask(1, client, ClientRequest::Acquire(claim));
         world.run(MS * 20);
         world.principal = Principal::Local;
         tag
@@ -147,7 +151,7 @@ fn a_session_that_may_not_enter_its_lock_again_keeps_it() {
     let first = enter(&mut world, 1);
     let between = ask_as(&mut world, "", acquire(LOCK, WAIT_MS));
     let again = enter(&mut world, 2);
-    ask_as(&mut world, "", Ask::release(held));
+    ask_as(&mut world, "", ClientRequest::release(held));
     assert!(matches!(world.answer(first), Answer::Granted(_)));
     configure(&mut world, Change::Disallow(rule("lock")));
     let barred = world.reply(again);
@@ -159,7 +163,7 @@ fn a_session_that_may_not_enter_its_lock_again_keeps_it() {
     else {
         panic!("{between:?}");
     };
-    ask_as(&mut world, "", Ask::Cancel { ticket });
+    ask_as(&mut world, "", ClientRequest::Cancel { ticket });
     world.run(MS * 100);
     assert!(!is_free(&world));
 }
@@ -170,7 +174,7 @@ fn only_force_ends_the_wait_of_another_user() {
     add_user(&mut world, "other", rule("other").right);
     granted(&mut world, "", acquire(LOCK, 0));
     let cancelled = |world: &mut World, by: &str, ticket| {
-        let reply = ask_as(world, by, Ask::Cancel { ticket });
+        let reply = ask_as(world, by, ClientRequest::Cancel { ticket });
         let is_done = matches!(
             reply,
             Reply::Decided {
@@ -202,13 +206,14 @@ fn only_force_ends_the_wait_of_another_user() {
 /// Two clients without a user share the lock. A user gets the token of one, and waits to hold the
 /// lock alone. Returns the other token, and the conversion.
 fn convert(world: &mut World, user: &str) -> (Proof, Tag) {
-    let life = Life::Lease { ttl_ms: 10_000 };
-    let shared = || Ask::Acquire(Acquire::of(Parts::one(path(LOCK), Mode::Shared), life));
+    let life = Lifetime::Lease { ttl_ms: 10_000 };
+    let shared =
+        || ClientRequest::Acquire(Acquire::of(LockSet::one(path(LOCK), Mode::Shared), life));
     let other = granted(world, "", shared());
-    let alone = Parts::one(path(LOCK), Mode::Exclusive);
+    let alone = LockSet::one(path(LOCK), Mode::Exclusive);
     let convert = granted(world, "", shared()).convert(alone, WAIT_MS);
     world.principal = key_of(user);
-    let tag = world.ask(1, Client::None, Ask::Convert(convert));
+    let tag = world.ask(1, RetryIdentity::None, ClientRequest::Convert(convert));
     world.run(MS * 20);
     world.principal = Principal::Local;
     (other, tag)
@@ -225,9 +230,9 @@ fn a_user_may_cancel_its_conversion_of_a_grant_that_was_handed_to_it() {
     assert!(is_forbidden(&ask_as(
         &mut world,
         "other",
-        Ask::Cancel { ticket }
+        ClientRequest::Cancel { ticket }
     )));
-    let cancelled = ask_as(&mut world, "lock", Ask::Cancel { ticket });
+    let cancelled = ask_as(&mut world, "lock", ClientRequest::Cancel { ticket });
     let answer = Answer::Cancelled { ticket };
     assert!(matches!(cancelled, Reply::Decided { answer: said, .. } if said == answer));
 }
@@ -243,9 +248,10 @@ fn a_session_keeps_what_it_holds_when_it_may_not_have_what_it_waits_for() {
     let queued = ask_in(&mut world, "ci", (waits, 2), LOCK);
     assert!(matches!(queued, Answer::Queued { .. }), "{queued:?}");
     configure(&mut world, Change::Disallow(rule("ci")));
-    let keep = |world: &mut World, session| ask_as(world, "ci", Ask::KeepAlive { session });
+    let keep =
+        |world: &mut World, session| ask_as(world, "ci", ClientRequest::KeepAlive { session });
     assert!(is_forbidden(&keep(&mut world, holds)));
-    ask_as(&mut world, "", Ask::release(held));
+    ask_as(&mut world, "", ClientRequest::release(held));
     world.run(MS * 100);
     assert!(is_free(&world));
     let kept = keep(&mut world, waits);
@@ -278,7 +284,7 @@ fn a_user_whose_api_key_expires_hears_of_its_conversion() {
     add_brief(&mut world);
     let (other, waits) = convert(&mut world, "brief");
     world.run(MS * 4_000);
-    ask_as(&mut world, "", Ask::release(other));
+    ask_as(&mut world, "", ClientRequest::release(other));
     world.run(MS * 100);
     let Some(Reply::Decided {
         answer: Answer::Granted(grant),
@@ -289,7 +295,7 @@ fn a_user_whose_api_key_expires_hears_of_its_conversion() {
         panic!("{:?}", world.reply(waits));
     };
     let held = Proof::of(grant, *token);
-    ask_as(&mut world, "", Ask::release(held));
+    ask_as(&mut world, "", ClientRequest::release(held));
     assert!(is_free(&world));
 }
 
@@ -302,7 +308,7 @@ fn a_user_whose_api_key_expires_while_it_waits_gets_no_lock() {
         let client = clients(&mut world, "brief")[which];
         let waiting = wait(&mut world, "brief", &[client]);
         world.run(MS * 4_000);
-        ask_as(&mut world, "", Ask::release(held));
+        ask_as(&mut world, "", ClientRequest::release(held));
         world.run(MS * 1_000);
         let reply = world.reply(waiting[0]);
         if client.session().is_none() {
@@ -324,13 +330,13 @@ fn a_server_that_has_just_started_judges_no_user() {
     let mut world = world();
     world.start(1);
     world.principal = key_of("lock");
-    let claim = world.ask(1, Client::None, acquire(LOCK, 0));
+    let claim = world.ask(1, RetryIdentity::None, acquire(LOCK, 0));
     // The server cannot tell either whether an API key is unknown, because the key may be newer
     // than the server's configuration.
     let key = path(LOCK);
-    let look = Ask::Stale(Query::Inspect { key });
+    let look = ClientRequest::Stale(Query::Inspect { key });
     world.principal = key_of("stranger");
-    let look = world.ask(1, Client::None, look);
+    let look = world.ask(1, RetryIdentity::None, look);
     assert_eq!([claim, look].map(|tag| world.reply(tag)), [None, None]);
     world.run(MS * 2_000);
     let unknown = Failure::Unauthenticated(Unauthenticated::UnknownKey);
@@ -348,8 +354,9 @@ fn an_api_key_ends_with_its_authority_also_for_waiters() {
         add_user(&mut world, &key(authority), rule("ci").right);
     }
     granted(&mut world, "", acquire(LOCK, 0));
-    let [barred, stays] = [old, new].map(|one| wait(&mut world, &key(one), &[Client::None])[0]);
-    let me = |world: &mut World| [old, new].map(|one| ask_as(world, &key(one), Ask::Me));
+    let [barred, stays] =
+        [old, new].map(|one| wait(&mut world, &key(one), &[RetryIdentity::None])[0]);
+    let me = |world: &mut World| [old, new].map(|one| ask_as(world, &key(one), ClientRequest::Me));
     let refused = Reply::Failed(Failure::Unauthenticated(Unauthenticated::UnknownKey));
     for (authorities, is_good) in [(&[new, old][..], true), (&[new][..], false)] {
         let authorities = authorities.iter().copied().map(String::from).collect();
@@ -383,20 +390,21 @@ fn a_session_whose_api_key_is_replaced_is_not_told_that_its_claim_has_ended() {
 #[test]
 fn a_conversion_that_is_forbidden_leaves_its_grant_as_it_was() {
     let mut world = world();
-    let life = Life::Lease { ttl_ms: 10_000 };
-    let shared = || Ask::Acquire(Acquire::of(Parts::one(path(LOCK), Mode::Shared), life));
+    let life = Lifetime::Lease { ttl_ms: 10_000 };
+    let shared =
+        || ClientRequest::Acquire(Acquire::of(LockSet::one(path(LOCK), Mode::Shared), life));
     let other = granted(&mut world, "", shared());
     let own = granted(&mut world, "lock", shared());
     let fence = own.fence;
     let session = clients(&mut world, "lock")[2];
-    let convert = own.convert(Parts::one(path(LOCK), Mode::Exclusive), WAIT_MS);
+    let convert = own.convert(LockSet::one(path(LOCK), Mode::Exclusive), WAIT_MS);
     world.principal = key_of("lock");
-    let tag = world.ask(1, session, Ask::Convert(convert));
+    let tag = world.ask(1, session, ClientRequest::Convert(convert));
     world.run(MS * 20);
     world.principal = Principal::Local;
     configure(&mut world, Change::Disallow(rule("lock")));
     assert!(world.reply(tag).is_some_and(is_forbidden));
-    ask_as(&mut world, "", Ask::release(other));
+    ask_as(&mut world, "", ClientRequest::release(other));
     let machine = world.nodes[&1].view().machine;
     let view = crate::query::inspect(machine, ZoneId::default(), &path(LOCK), machine.stamp());
     assert_eq!(view.holders[0].fence, fence);
@@ -405,7 +413,7 @@ fn a_conversion_that_is_forbidden_leaves_its_grant_as_it_was() {
 /// Proposes a change in one entry with the next request.
 fn configure_with_next(world: &mut World, change: Change) {
     let seen = world.nodes[&1].view().machine.shared().mark().change;
-    let (_, change) = world.request(Client::None, configured(seen, change));
+    let (_, change) = world.request(RetryIdentity::None, configured(seen, change));
     world.gathered.push_back(change);
 }
 
@@ -413,9 +421,9 @@ fn configure_with_next(world: &mut World, change: Change) {
 fn a_forbidden_wait_does_not_time_out() {
     let mut world = world();
     let held = granted(&mut world, "", acquire(LOCK, 0));
-    let tag = wait(&mut world, "lock", &[Client::None])[0];
+    let tag = wait(&mut world, "lock", &[RetryIdentity::None])[0];
     configure_with_next(&mut world, Change::Disallow(rule("lock")));
-    ask_as(&mut world, "", Ask::release(held));
+    ask_as(&mut world, "", ClientRequest::release(held));
     assert_eq!(world.reply(tag), Some(&Reply::Failed(Failure::Unknown)));
 }
 
@@ -435,7 +443,7 @@ fn a_waiter_whose_turn_comes_as_its_api_key_is_replaced_is_not_refused() {
         let client = clients(&mut world, "lock")[which];
         let tag = wait(&mut world, "lock", &[client])[0];
         configure_with_next(&mut world, only_another_key("lock"));
-        ask_as(&mut world, "", Ask::release(held));
+        ask_as(&mut world, "", ClientRequest::release(held));
         world.run(MS * 100);
         assert_eq!(world.reply(tag), Some(&Reply::Failed(Failure::Unknown)));
     }
@@ -449,9 +457,9 @@ fn a_server_that_stops_checks_all_locks_of_a_grant_again() {
         right: right(Verb::Force, "billing/*", Some(0)),
     };
     configure(&mut world, Change::Allow(billing()));
-    let both = Parts::alike([path(LOCK), path("billing/7")], Mode::Exclusive).unwrap();
-    let claim = Acquire::of(both, Life::Lease { ttl_ms: 10_000 });
-    let fence = granted(&mut world, "", Ask::Acquire(claim)).fence;
+    let both = LockSet::alike([path(LOCK), path("billing/7")], Mode::Exclusive).unwrap();
+    let claim = Acquire::of(both, Lifetime::Lease { ttl_ms: 10_000 });
+    let fence = granted(&mut world, "", ClientRequest::Acquire(claim)).fence;
     configure_with_next(&mut world, Change::Disallow(billing()));
     world.principal = key_of("force");
     let force = Force {
@@ -460,7 +468,7 @@ fn a_server_that_stops_checks_all_locks_of_a_grant_again() {
         after_ms: None,
         cause: cause(),
     };
-    let (tag, input) = world.request(Client::None, Ask::Force(force));
+    let (tag, input) = world.request(RetryIdentity::None, ClientRequest::Force(force));
     world.gathered.push_back(input);
     world.step(1, Input::Stop);
     world.run(MS * 100);
@@ -478,7 +486,7 @@ fn a_request_that_is_checked_again_is_logged_once() {
     let notes = world.notes.iter();
     let lines = notes.filter(|(_, note)| {
         matches!(note, OperatorEvent::Audited(audited)
-            if matches!(&audited.finding, Finding::Waived(waived) if waived.user == "read"))
+            if matches!(&audited.finding, AuditReason::Waived(waived) if waived.user == "read"))
     });
     assert_eq!(lines.count(), 1);
 }

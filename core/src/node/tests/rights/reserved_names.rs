@@ -8,12 +8,12 @@ fn pairs(text: &str) -> Key {
     Key::from_pair_list(text).unwrap()
 }
 
-fn claim(parts: Parts) -> Ask {
-    Ask::Acquire(Acquire::of(parts, Life::Lease { ttl_ms: 60_000 }))
+fn claim(parts: LockSet) -> ClientRequest {
+    ClientRequest::Acquire(Acquire::of(parts, Lifetime::Lease { ttl_ms: 60_000 }))
 }
 
-fn push(channel: &str) -> Ask {
-    Ask::Push {
+fn push(channel: &str) -> ClientRequest {
+    ClientRequest::Push {
         channel: pairs(channel),
         data: Bytes::from_static(b"data"),
         replace: false,
@@ -24,9 +24,9 @@ fn push(channel: &str) -> Ask {
     }
 }
 
-fn set_limit() -> Ask {
+fn set_limit() -> ClientRequest {
     let (name, group) = ("pool".into(), Group::from_text("_queue").unwrap());
-    Ask::SetLimit {
+    ClientRequest::SetLimit {
         name,
         group,
         max: Some(1),
@@ -34,10 +34,10 @@ fn set_limit() -> Ask {
 }
 
 /// The requests about limits and queues that name no lock, or `key`.
-pub(super) fn samples(key: &Key, proof: &Proof) -> Vec<Ask> {
+pub(super) fn samples(key: &Key, proof: &Proof) -> Vec<ClientRequest> {
     let (queue, item, paging) = (key.clone(), ItemId::new(7), Paging::default());
     let mut push = push("a=1u8");
-    if let Ask::Push { channel, .. } = &mut push {
+    if let ClientRequest::Push { channel, .. } = &mut push {
         *channel = key.clone();
     }
     let items = ItemQuery {
@@ -48,28 +48,28 @@ pub(super) fn samples(key: &Key, proof: &Proof) -> Vec<Ask> {
     alloc::vec![
         push,
         set_limit(),
-        Ask::RemoveLimit {
+        ClientRequest::RemoveLimit {
             name: "pool".into()
         },
-        Ask::Complete {
+        ClientRequest::Complete {
             proof: proof.clone()
         },
-        Ask::FailAttempt {
+        ClientRequest::FailAttempt {
             proof: proof.clone()
         },
-        Ask::fail_attempt(proof.clone(), Some(3), "no disk".into()),
-        Ask::RetryItem {
+        ClientRequest::fail_attempt(proof.clone(), Some(3), "no disk".into()),
+        ClientRequest::RetryItem {
             queue: key.clone(),
             item
         },
-        Ask::DropFailedItem {
+        ClientRequest::DropFailedItem {
             queue: queue.clone(),
             item
         },
-        Ask::DropItem { queue, item },
-        Ask::Read(Query::Limits(LimitQuery::default())),
-        Ask::Read(Query::Items(items)),
-        Ask::Read(Query::Queues(paging)),
+        ClientRequest::DropItem { queue, item },
+        ClientRequest::Read(Query::Limits(LimitQuery::default())),
+        ClientRequest::Read(Query::Items(items)),
+        ClientRequest::Read(Query::Queues(paging)),
     ]
 }
 
@@ -84,7 +84,7 @@ fn a_name_with_an_underscore_is_for_admins_and_for_rules_that_name_it() {
         right(Verb::Lock, "{_team=1u8, *}", None),
     );
     let mut may = |user, key| {
-        let ask = claim(Parts::one(pairs(key), Mode::Shared));
+        let ask = claim(LockSet::one(pairs(key), Mode::Shared));
         !is_forbidden(&ask_as(&mut world, user, ask))
     };
     let key = "_team=1u8, env=1u8";
@@ -111,7 +111,7 @@ fn a_rule_for_one_queue_is_enough_to_work_on_it_and_shows_no_other() {
         push("_queue=\"secret\"")
     )));
     ask_as(&mut world, "", push("Kind=1u8, _own=1u8, _queue=\"q\""));
-    let take = |queue| claim(Parts::next_item(queue, None, ChannelOrder::Oldest).unwrap());
+    let take = |queue| claim(LockSet::next_item(queue, None, ChannelOrder::Oldest).unwrap());
     assert!(is_forbidden(&ask_as(&mut world, "worker", take("secret"))));
     let Reply::Decided {
         answer: Answer::Granted(grant),
@@ -129,7 +129,10 @@ fn a_rule_for_one_queue_is_enough_to_work_on_it_and_shows_no_other() {
         paging: Paging::default(),
     };
     for query in [Query::Queues(Paging::default()), Query::Items(items)] {
-        let seen = alloc::format!("{:?}", ask_as(&mut world, "worker", Ask::Read(query)));
+        let seen = alloc::format!(
+            "{:?}",
+            ask_as(&mut world, "worker", ClientRequest::Read(query))
+        );
         assert!(!seen.contains("secret"), "{seen}");
     }
     // The grant also holds a counter, which the rule does not name.
@@ -137,7 +140,7 @@ fn a_rule_for_one_queue_is_enough_to_work_on_it_and_shows_no_other() {
     let renewed = ask_as(
         &mut world,
         "worker",
-        Ask::Renew {
+        ClientRequest::Renew {
             proof: proof.clone(),
             ttl_ms: None,
         },
@@ -149,7 +152,7 @@ fn a_rule_for_one_queue_is_enough_to_work_on_it_and_shows_no_other() {
             ..
         }
     ));
-    let done = ask_as(&mut world, "worker", Ask::Complete { proof });
+    let done = ask_as(&mut world, "worker", ClientRequest::Complete { proof });
     assert!(matches!(
         done,
         Reply::Decided {

@@ -40,7 +40,13 @@ fn watch_all(world: &mut World) -> [Tag; 3] {
     ];
     world.principal = key_of("brief");
     let wait_ms = 10_000;
-    let tags = all.map(|what| world.ask(1, Client::None, Ask::Watch(Watch { what, wait_ms })));
+    let tags = all.map(|what| {
+        world.ask(
+            1,
+            RetryIdentity::None,
+            ClientRequest::Watch(Watch { what, wait_ms }),
+        )
+    });
     world.run(MS * 20);
     world.principal = Principal::Local;
     assert_eq!(tags.map(|tag| world.reply(tag)), [None; 3]);

@@ -7,7 +7,7 @@ use crate::protocol::key::Value;
 #[test]
 fn the_validity_of_a_command_has_golden_bytes() {
     let ticket = TicketId::new(7);
-    let mut command = command(Client::None, Operation::Cancel { ticket });
+    let mut command = command(RetryIdentity::None, Operation::Cancel { ticket });
     command.validity.until = crate::base::time::ClusterTime::from_nanos(9);
     for (checked, end) in [(None, "1a050900040107"), (Some(5), "1d06090005040107")] {
         command.validity.checked = checked.map(ChangeId::new);
@@ -38,13 +38,13 @@ fn a_claim_with_more_terms_has_golden_bytes() {
         let (number, body) = body_of(&Operation::Acquire(claim.clone()));
         let terms = terms.replace(' ', "");
         assert_eq!((number, hex(&body)), (22, std::format!("{plain}{terms}")));
-        let said = command(Client::None, Operation::Acquire(claim));
+        let said = command(RetryIdentity::None, Operation::Acquire(claim));
         assert_eq!(decode(&encode(&said)), Ok(said));
     }
     let again = Acquire {
         any: Some(0),
         reentrant: true,
-        life: Life::Session,
+        life: Lifetime::Session,
         ..claim
     };
     let said = command(session_client(), Operation::Acquire(again));
@@ -70,7 +70,7 @@ fn what_is_written_has_golden_bytes() {
     let (number, body) = body_of(&Operation::Write(all.clone()));
     let rest = "010901ac020101780108 6e6967687400 0101 0100".replace(' ', "");
     assert_eq!((number, hex(&body)), (21, std::format!("{key}{rest}")));
-    let command = |write| command(Client::None, Operation::Write(write));
+    let command = |write| command(RetryIdentity::None, Operation::Write(write));
     assert_eq!(decode(&encode(&command(all.clone()))), Ok(command(all)));
     assert!(command(long).check().is_err());
     assert!(

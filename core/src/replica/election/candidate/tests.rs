@@ -5,8 +5,8 @@ use crate::base::ids::{Boot, ClusterId, Epoch, Round, Seed};
 use crate::base::time::ClusterTime;
 use crate::config::{Config, Member, Membership, Role as MemberRole, Seat};
 use crate::entry::{Entry, EntryKind};
-use crate::replica::record::{Recovered, RecoveredEntry};
-use crate::replica::{Bounds, Window};
+use crate::replica::record::{RecoveredEntry, RecoveredState};
+use crate::replica::{LogWindow, ReplicaBounds};
 use alloc::collections::VecDeque;
 use alloc::vec;
 use bytes::Bytes;
@@ -20,13 +20,13 @@ const PART_TAKES: u64 = 20;
 
 /// The size of a server's entries, and the maximum size of them in one frame.
 #[derive(Clone, Copy)]
-struct Frames {
+struct FrameSizes {
     entry_bytes: usize,
     batch_bytes: usize,
 }
 
 /// Each entry is a part of the promise by itself.
-const EACH_ALONE: Frames = Frames {
+const EACH_ALONE: FrameSizes = FrameSizes {
     entry_bytes: 8,
     batch_bytes: 1,
 };
@@ -42,7 +42,7 @@ fn candidate_of(servers: &[Replica; 2]) -> usize {
     servers.iter().position(stands).expect("a server stands")
 }
 
-fn server(number: u64, frames: Frames) -> Replica {
+fn server(number: u64, frames: FrameSizes) -> Replica {
     let ballot = Ballot {
         epoch: Epoch::new(1),
         round: Round::new(1),
@@ -53,7 +53,12 @@ fn server(number: u64, frames: Frames) -> Replica {
 
 /// A server that accepted all open slots under a ballot of server 3, and then promised another
 /// ballot.
-fn start(number: u64, frames: Frames, (boot, now): (Boot, HostTime), promised: Ballot) -> Replica {
+fn start(
+    number: u64,
+    frames: FrameSizes,
+    (boot, now): (Boot, HostTime),
+    promised: Ballot,
+) -> Replica {
     let member = |number| Member {
         node: NodeId::new(number),
         ..Member::default()
@@ -70,19 +75,19 @@ fn start(number: u64, frames: Frames, (boot, now): (Boot, HostTime), promised: B
         ballot: Some(ballot),
         entry: entry(slot, frames.entry_bytes),
     };
-    let recovered = Recovered {
+    let recovered = RecoveredState {
         boot,
         promised,
         accepted: (1..=OPEN).map(accepted).collect(),
-        ..Recovered::default()
+        ..RecoveredState::default()
     };
     let seed = Seed::new(number);
     let mut replica = Replica::boot(config, recovered, seed, Bytes::new(), now);
-    let bounds = Bounds {
+    let bounds = ReplicaBounds {
         batch_bytes: frames.batch_bytes,
-        ..Bounds::default()
+        ..ReplicaBounds::default()
     };
-    replica.bound(Window::default(), bounds);
+    replica.bound(LogWindow::default(), bounds);
     replica
 }
 
@@ -110,7 +115,7 @@ impl World {
         Self::of(EACH_ALONE)
     }
 
-    fn of(frames: Frames) -> Self {
+    fn of(frames: FrameSizes) -> Self {
         Self {
             servers: [server(1, frames), server(2, frames)],
             boots: [1; 2],
@@ -207,7 +212,7 @@ impl World {
 #[test]
 fn servers_that_are_far_apart_elect_a_leader() {
     for way in [20, 45, 50] {
-        let mut world = World::of(Frames {
+        let mut world = World::of(FrameSizes {
             entry_bytes: 8,
             batch_bytes: 256 << 10,
         });
@@ -252,7 +257,7 @@ fn a_voter_that_has_not_promised_is_asked_in_each_round() {
 /// part is longer, or a long promise would need many round trips.
 #[test]
 fn the_parts_of_a_promise_grow_as_long_as_the_link_is_slow() {
-    let mut world = World::of(Frames {
+    let mut world = World::of(FrameSizes {
         entry_bytes: 4 << 10,
         batch_bytes: 256 << 10,
     });
@@ -266,7 +271,7 @@ fn the_parts_of_a_promise_grow_as_long_as_the_link_is_slow() {
 /// seems to be silent.
 #[test]
 fn a_single_part_that_takes_longer_than_a_try_is_waited_for() {
-    let mut world = World::of(Frames {
+    let mut world = World::of(FrameSizes {
         entry_bytes: 4 << 10,
         batch_bytes: 256 << 10,
     });

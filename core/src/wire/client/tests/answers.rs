@@ -15,9 +15,9 @@ use proptest::prelude::*;
 pub(super) fn grant() -> Grant {
     Grant {
         zone: ZoneId::new(0),
-        parts: Parts::one(path("deploy/prod"), Mode::Exclusive),
+        parts: LockSet::one(path("deploy/prod"), Mode::Exclusive),
         fence: Fence::new(17),
-        life: Life::Lease { ttl_ms: 10_000 },
+        life: Lifetime::Lease { ttl_ms: 10_000 },
         session: None,
         holder: Bytes::from_static(b"alice"),
         remaining_ms: Some(10_000),
@@ -44,12 +44,12 @@ fn samples() -> Vec<(&'static str, &'static str, Reply)> {
     let (slot, stamp) = (Slot::new(99), ClusterTime::from_nanos(1 << 40));
     let (ticket, fence, session) = (TicketId::new(12), Fence::new(17), SESSION);
     let token = Some(Token([5; 32]));
-    let late = Grant { life: Life::Session, session: Some(session), remaining_ms: None, replayed: true, parts: Parts::one(path("deploy/prod"), Mode::Shared), ..grant() };
-    let again = Grant { life: Life::Session, session: Some(session), remaining_ms: None, entered: 2, ..grant() };
+    let late = Grant { life: Lifetime::Session, session: Some(session), remaining_ms: None, replayed: true, parts: LockSet::one(path("deploy/prod"), Mode::Shared), ..grant() };
+    let again = Grant { life: Lifetime::Session, session: Some(session), remaining_ms: None, entered: 2, ..grant() };
     let delayed = Grant { delay_ms: 15_000, ..grant() };
     let several = Grant { parts: many(), ..grant() };
-    let permits = Grant { parts: Parts::one(path("jobs"), PERMITS), ..grant() };
-    let forever = Grant { life: Life::Static, holder: Bytes::new(), remaining_ms: None, ..grant() };
+    let permits = Grant { parts: LockSet::one(path("jobs"), PERMITS), ..grant() };
+    let forever = Grant { life: Lifetime::Static, holder: Bytes::new(), remaining_ms: None, ..grant() };
     let nodes = vec![NodeId::new(1), NodeId::new(2)];
     vec![
         ("granted", "set_lock", decided(Answer::Granted(grant()), token)),
@@ -329,7 +329,7 @@ fn every_answer_is_heard_as_it_was_said() {
     for (name, request, reply) in samples() {
         let heard = messages(&mut answer_bytes(request, &reply));
         let message = heard_as(reply, request.ends_with("_stale"));
-        assert_eq!(heard, [Heard { id: ID, message }], "{name}");
+        assert_eq!(heard, [Response { id: ID, message }], "{name}");
     }
 }
 
@@ -385,7 +385,10 @@ fn every_refusal_is_heard_with_its_code_and_its_reason() {
 #[test]
 fn a_waiting_claim_is_answered_twice_under_one_id() {
     let mut server = server();
-    let claim = requests::bytes_of(&Client::None, &Ask::Acquire(acquire("a", 1000)));
+    let claim = requests::bytes_of(
+        &RetryIdentity::None,
+        &ClientRequest::Acquire(acquire("a", 1000)),
+    );
     let (asked, mut out) = read(&mut server, &claim);
     let number = asked[0].number;
     let queued = Answer::Queued {
@@ -419,7 +422,7 @@ fn an_answer_of_a_later_version_is_stepped_over() {
     let heard = caller.read(&mut bytes).unwrap().unwrap();
     assert_eq!(
         heard,
-        Heard {
+        Response {
             id: RequestId::new(0),
             message: ServerMessage::Pong
         }
@@ -467,7 +470,7 @@ proptest! {
         token in any::<[u8; 32]>(),
     ) {
         let session = session.filter(|id| *id != 0).map(SessionId::new);
-        let life = ttl_ms.map_or(Life::Static, |ttl_ms| Life::Lease { ttl_ms });
+        let life = ttl_ms.map_or(Lifetime::Static, |ttl_ms| Lifetime::Lease { ttl_ms });
         let (holder, fence) = (Bytes::from(holder), Fence::new(fence));
         let grant = Grant { fence, session, life, holder, remaining_ms, replayed, ..grant() };
         let reply = decided(Answer::Granted(grant), Some(Token(token)));

@@ -16,15 +16,15 @@ fn survive(bytes: &[u8]) {
     let _ = server.read(&config(), &mut buffer, &mut asked, &mut out);
     for one in asked {
         let Request { client, ask, .. } = *one.request;
-        if ask == Ask::Me {
+        if ask == ClientRequest::Me {
             continue; // with an API key, which `ClientConnection::authenticate` sends
         }
-        if matches!(ask, Ask::Elsewhere { .. }) {
+        if matches!(ask, ClientRequest::Elsewhere { .. }) {
             continue; // the zone comes from the client's settings
         }
         let id = match client {
-            Client::Key(key) => key,
-            Client::None | Client::Session { .. } => ID,
+            RetryIdentity::Key(key) => key,
+            RetryIdentity::None | RetryIdentity::Session { .. } => ID,
         };
         let mut said = BytesMut::new();
         ClientConnection::default().ask(id, &client, &ask, &mut said);
@@ -41,7 +41,7 @@ fn survive(bytes: &[u8]) {
     while let Some(_heard) = caller_of(&mut out) {}
 }
 
-fn caller_of(out: &mut BytesMut) -> Option<Heard> {
+fn caller_of(out: &mut BytesMut) -> Option<Response> {
     ClientConnection::default().read(out).unwrap()
 }
 

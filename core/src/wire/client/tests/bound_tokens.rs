@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::base::ids::Slot;
-use crate::base::token::{Act, PrivateKey};
+use crate::base::token::{PrivateKey, SignedAction};
 use crate::node::output::Reply;
 use crate::protocol::answer::{Answer, Grant};
 use crate::wire::codes;
@@ -17,9 +17,9 @@ fn key() -> PrivateKey {
 fn said(
     server: &mut ServerConnection,
     key: Option<PrivateKey>,
-    client: Client,
-    ask: &Ask,
-) -> Asked {
+    client: RetryIdentity,
+    ask: &ClientRequest,
+) -> IncomingRequest {
     let mut out = BytesMut::new();
     ClientConnection::bound_to(key).ask(ID, &client, ask, &mut out);
     let (mut asked, out) = read(server, &out);
@@ -27,8 +27,8 @@ fn said(
     asked.remove(0)
 }
 
-fn granted(server: &mut ServerConnection, asked: &Asked) -> Token {
-    let Ask::Acquire(acquire) = &asked.request.ask else {
+fn granted(server: &mut ServerConnection, asked: &IncomingRequest) -> Token {
+    let ClientRequest::Acquire(acquire) = &asked.request.ask else {
         panic!("a claim");
     };
     let reply = Reply::Decided {
@@ -60,10 +60,10 @@ fn granted(server: &mut ServerConnection, asked: &Asked) -> Token {
 #[test]
 fn a_client_that_names_a_key_gets_a_token_that_is_bound_to_it() {
     let mut server = server();
-    let claim = Ask::Acquire(acquire("a", 0));
-    let asked = said(&mut server, None, Client::Key(ID), &claim);
+    let claim = ClientRequest::Acquire(acquire("a", 0));
+    let asked = said(&mut server, None, RetryIdentity::Key(ID), &claim);
     assert_eq!(granted(&mut server, &asked), PLAIN);
-    let asked = said(&mut server, Some(key()), Client::Key(ID), &claim);
+    let asked = said(&mut server, Some(key()), RetryIdentity::Key(ID), &claim);
     assert_eq!(
         granted(&mut server, &asked),
         PLAIN.bound_to(&key().public())
@@ -75,11 +75,11 @@ fn a_client_that_resumes_with_a_key_gets_bound_tokens_again() {
     let mut server = server();
     prove(&mut server);
     let after = Fence::default();
-    let query = Ask::Read(Query::SessionContents {
+    let query = ClientRequest::Read(Query::SessionContents {
         session: SESSION,
         after,
     });
-    let asked = said(&mut server, Some(key()), Client::None, &query);
+    let asked = said(&mut server, Some(key()), RetryIdentity::None, &query);
     let reply = Reply::SessionContents {
         contents: Ok(views::had(vec![answers::grant()])),
         tokens: vec![PLAIN],
@@ -96,15 +96,15 @@ fn a_client_that_resumes_with_a_key_gets_bound_tokens_again() {
 /// Otherwise anyone with the id of a request could get its token without the key.
 #[test]
 fn a_retry_without_the_key_is_another_request() {
-    let claim = Ask::Acquire(acquire("a", 0));
+    let claim = ClientRequest::Acquire(acquire("a", 0));
     let client = |key| {
-        said(&mut server(), key, Client::Key(ID), &claim)
+        said(&mut server(), key, RetryIdentity::Key(ID), &claim)
             .request
             .client
     };
-    assert_eq!(client(None), Client::Key(ID));
+    assert_eq!(client(None), RetryIdentity::Key(ID));
     let of_key = client(Some(key()));
-    assert_eq!(of_key, Client::Key(ID.bound_to(&key().public())));
+    assert_eq!(of_key, RetryIdentity::Key(ID.bound_to(&key().public())));
     assert_eq!(of_key, client(Some(key())));
     assert_ne!(of_key, client(Some(PrivateKey::new([8; 32]))));
 }
@@ -118,26 +118,33 @@ fn a_client_with_a_key_signs_what_it_proves() {
         token: PLAIN,
         bound: None,
     };
-    let release = Ask::release(proof.clone());
-    let asked = said(&mut server(), Some(key()), Client::None, &release);
-    let signed = proof.signed(&key(), Act::Release { all: false }).unwrap();
-    assert_eq!(asked.request.ask, Ask::release(signed.clone()));
+    let release = ClientRequest::release(proof.clone());
+    let asked = said(&mut server(), Some(key()), RetryIdentity::None, &release);
+    let signed = proof
+        .signed(&key(), SignedAction::Release { all: false })
+        .unwrap();
+    assert_eq!(asked.request.ask, ClientRequest::release(signed.clone()));
     // A request that another key signed is not changed.
     let other = Some(PrivateKey::new([8; 32]));
     let asked = said(
         &mut server(),
         other,
-        Client::None,
-        &Ask::release(signed.clone()),
+        RetryIdentity::None,
+        &ClientRequest::release(signed.clone()),
     );
-    assert_eq!(asked.request.ask, Ask::release(signed));
+    assert_eq!(asked.request.ask, ClientRequest::release(signed));
 }
 
 #[test]
 fn what_is_no_key_is_refused() {
     let mut out = BytesMut::new();
     put_fixed(&mut out, opcodes::UNLOCK_PUBLIC_KEY, &[0; 32]);
-    ClientConnection::default().ask(ID, &Client::None, &Ask::Acquire(acquire("a", 0)), &mut out);
+    ClientConnection::default().ask(
+        ID,
+        &RetryIdentity::None,
+        &ClientRequest::Acquire(acquire("a", 0)),
+        &mut out,
+    );
     let (asked, mut out) = read(&mut server(), &out);
     assert!(asked.is_empty());
     let ServerMessage::Rejected(no) = messages(&mut out).remove(0).message else {
@@ -148,8 +155,8 @@ fn what_is_no_key_is_refused() {
 
 #[test]
 fn a_client_with_a_key_signs_its_claim_and_need_not() {
-    let claim = Ask::Acquire(acquire("a", 0));
-    let asked = said(&mut server(), Some(key()), Client::None, &claim);
+    let claim = ClientRequest::Acquire(acquire("a", 0));
+    let asked = said(&mut server(), Some(key()), RetryIdentity::None, &claim);
     let by = asked.request.claimant.unwrap();
     let text = alloc::format!("take \"a\" exclusive {}", key().public());
     assert_eq!(by.key, key().public());
@@ -158,7 +165,7 @@ fn a_client_with_a_key_signs_its_claim_and_need_not() {
     let with_only = |register, value: &[u8]| {
         let mut out = BytesMut::new();
         put_fixed(&mut out, register, value);
-        ClientConnection::default().ask(ID, &Client::None, &claim, &mut out);
+        ClientConnection::default().ask(ID, &RetryIdentity::None, &claim, &mut out);
         read(&mut server(), &out)
     };
     let (asked, _) = with_only(opcodes::UNLOCK_PUBLIC_KEY, &key().public().0);

@@ -4,16 +4,22 @@ use super::*;
 use crate::base::ids::Slot;
 use crate::base::time::ClusterTime;
 use crate::protocol::command::Cause;
-use crate::query::{Claim, EventId, EventPage, Transition, What};
+use crate::query::{Claim, EventId, EventPage, LockEvent, LockEventKind};
 
 /// One event of each kind, and a sign that more was forgotten.
 pub(super) fn past() -> EventPage {
     let transition = |(number, what)| {
-        let is_of_a_ticket = matches!(what, What::Waits | What::Left);
+        let is_of_a_ticket = matches!(what, LockEventKind::Waits | LockEventKind::Left);
         let (fence, ticket) = (Fence::new(17), TicketId::new(12));
-        let is_loss = matches!(what, What::Expired | What::Forced | What::Killed);
-        let by_an_operator = matches!(what, What::Revoked | What::Forced | What::Killed);
-        Transition {
+        let is_loss = matches!(
+            what,
+            LockEventKind::Expired | LockEventKind::Forced | LockEventKind::Killed
+        );
+        let by_an_operator = matches!(
+            what,
+            LockEventKind::Revoked | LockEventKind::Forced | LockEventKind::Killed
+        );
+        LockEvent {
             moment: EventId {
                 slot: Slot::new(98),
                 number,
@@ -40,18 +46,18 @@ pub(super) fn past() -> EventPage {
         }
     };
     let kinds = [
-        What::Waits,
-        What::Left,
-        What::Granted,
-        What::Released,
-        What::Converted,
-        What::Replaced,
-        What::Revoked,
-        What::Expired,
-        What::Forced,
-        What::Killed,
-        What::Freed,
-        What::Written,
+        LockEventKind::Waits,
+        LockEventKind::Left,
+        LockEventKind::Granted,
+        LockEventKind::Released,
+        LockEventKind::Converted,
+        LockEventKind::Replaced,
+        LockEventKind::Revoked,
+        LockEventKind::Expired,
+        LockEventKind::Forced,
+        LockEventKind::Killed,
+        LockEventKind::Freed,
+        LockEventKind::Written,
     ];
     EventPage {
         transitions: (1..).zip(kinds).map(transition).collect(),

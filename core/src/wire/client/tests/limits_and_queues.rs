@@ -19,7 +19,7 @@ fn page<T>(rows: Vec<T>) -> RowPage<T> {
 
 /// Each request, with a reply to it.
 #[rustfmt::skip]
-fn samples() -> Vec<(&'static str, Ask, Reply)> {
+fn samples() -> Vec<(&'static str, ClientRequest, Reply)> {
     let (slot, stamp, item) = (Slot::new(99), ClusterTime::from_nanos(1 << 40), ItemId::new(4096));
     let pairs = Key::from_pair_list("name=\"cart\"").unwrap();
     let (queue, channel) = (Key::channel("q", None).unwrap(), Key::channel("q", Some(&pairs)).unwrap());
@@ -33,29 +33,29 @@ fn samples() -> Vec<(&'static str, Ask, Reply)> {
     let limit = LimitView { name: name.clone(), group: group.clone(), max: Some(0), used: 1, waiting: 2, uncounted: Some(3), is_replaced: true, holders: by() };
     let unbounded = LimitView { max: None, uncounted: None, is_replaced: false, holders: vec![], ..limit.clone() };
     let depth = QueueView { name: "q".into(), depth: 1, ready: 2, taken: 3, failed: 4, bytes: 5, workers: 6, oldest_ms: Some(7) };
-    let take = Parts::next_item("q", selector.as_ref(), ChannelOrder::Random).unwrap();
+    let take = LockSet::next_item("q", selector.as_ref(), ChannelOrder::Random).unwrap();
     let with_cause = ItemView { last_failure: Some(ItemFailure::new(b"bob", Some(-9), "no disk")), ..failed.clone() };
-    let campaign = Parts::one(Key::from_path("leader").unwrap(), Mode::Exclusive).with_value(Some(data.clone()));
-    let taken = Answer::Granted(Grant { parts: Parts::one(channel.clone(), Mode::Exclusive), ..grant() });
+    let campaign = LockSet::one(Key::from_path("leader").unwrap(), Mode::Exclusive).with_value(Some(data.clone()));
+    let taken = Answer::Granted(Grant { parts: LockSet::one(channel.clone(), Mode::Exclusive), ..grant() });
     vec![
-        ("set_limit", Ask::SetLimit { name: name.clone(), group: group.clone(), max: Some(0) }, said(Answer::LimitSet { is_new: true })),
-        ("set_no_maximum", Ask::SetLimit { name: name.clone(), group, max: None }, said(Answer::LimitSet { is_new: false })),
-        ("remove_limit", Ask::RemoveLimit { name: name.clone() }, said(Answer::LimitRemoved { overrides: 2 })),
-        ("push", Ask::Push { channel, data, replace: true, delay_ms: 1, priority: 2, attempts: 0, retries_last: true }, said(Answer::Pushed { item, replaced: true })),
-        ("take", Ask::Acquire(Acquire::of(take, Life::Static)), Reply::Decided { answer: taken, token: Some(proof.token), item: Some(Box::new(view.clone())), slot, unheard: None }),
-        ("done", Ask::Complete { proof: proof.clone() }, said(Answer::Completed { item })),
-        ("fail", Ask::FailAttempt { proof: proof.clone() }, said(Answer::AttemptFailed { item, retry_ms: Some(0) })),
-        ("fail_last", Ask::FailAttempt { proof: proof.clone() }, said(Answer::AttemptFailed { item, retry_ms: None })),
-        ("retry_item", Ask::RetryItem { queue: queue.clone(), item }, said(Answer::ItemRetried { item })),
-        ("drop_failed_item", Ask::drop_item_in(Some(ItemState::Failed))(queue.clone(), item), said(Answer::ItemDropped { item })),
-        ("drop_item", Ask::DropItem { queue: queue.clone(), item }, said(Answer::ItemDropped { item })),
-        ("limits", Ask::Read(Query::Limits(LimitQuery { name: Some(name), pairs: Some(pairs), paging: paging.clone() })), Reply::Limits { page: Ok(page(vec![limit, unbounded])), slot, stamp }),
-        ("all_limits", Ask::Read(Query::Limits(LimitQuery::default())), Reply::Limits { page: Ok(page(vec![])), slot, stamp }),
-        ("items", Ask::Read(Query::Items(ItemQuery { queue: queue.clone(), state: Some(ItemState::Failed), paging: paging.clone() })), Reply::Items { page: page(vec![view, failed]), slot, stamp }),
-        ("queues", Ask::Read(Query::Queues(paging)), Reply::Queues { page: page(vec![depth]), slot, stamp }),
-        ("fail_with_cause", Ask::fail_attempt(proof, Some(-9), "no disk".into()), said(Answer::AttemptFailed { item, retry_ms: None })),
-        ("items_with_cause", Ask::Read(Query::Items(ItemQuery { queue, state: None, paging: Paging::default() })), Reply::Items { page: page(vec![with_cause]), slot, stamp }),
-        ("claim_with_value", Ask::Acquire(Acquire::of(campaign, Life::Static)), Reply::Decided { answer: Answer::Granted(grant()), token: Some(Token([5; 32])), item: None, slot, unheard: None }),
+        ("set_limit", ClientRequest::SetLimit { name: name.clone(), group: group.clone(), max: Some(0) }, said(Answer::LimitSet { is_new: true })),
+        ("set_no_maximum", ClientRequest::SetLimit { name: name.clone(), group, max: None }, said(Answer::LimitSet { is_new: false })),
+        ("remove_limit", ClientRequest::RemoveLimit { name: name.clone() }, said(Answer::LimitRemoved { overrides: 2 })),
+        ("push", ClientRequest::Push { channel, data, replace: true, delay_ms: 1, priority: 2, attempts: 0, retries_last: true }, said(Answer::Pushed { item, replaced: true })),
+        ("take", ClientRequest::Acquire(Acquire::of(take, Lifetime::Static)), Reply::Decided { answer: taken, token: Some(proof.token), item: Some(Box::new(view.clone())), slot, unheard: None }),
+        ("done", ClientRequest::Complete { proof: proof.clone() }, said(Answer::Completed { item })),
+        ("fail", ClientRequest::FailAttempt { proof: proof.clone() }, said(Answer::AttemptFailed { item, retry_ms: Some(0) })),
+        ("fail_last", ClientRequest::FailAttempt { proof: proof.clone() }, said(Answer::AttemptFailed { item, retry_ms: None })),
+        ("retry_item", ClientRequest::RetryItem { queue: queue.clone(), item }, said(Answer::ItemRetried { item })),
+        ("drop_failed_item", ClientRequest::drop_item_in(Some(ItemState::Failed))(queue.clone(), item), said(Answer::ItemDropped { item })),
+        ("drop_item", ClientRequest::DropItem { queue: queue.clone(), item }, said(Answer::ItemDropped { item })),
+        ("limits", ClientRequest::Read(Query::Limits(LimitQuery { name: Some(name), pairs: Some(pairs), paging: paging.clone() })), Reply::Limits { page: Ok(page(vec![limit, unbounded])), slot, stamp }),
+        ("all_limits", ClientRequest::Read(Query::Limits(LimitQuery::default())), Reply::Limits { page: Ok(page(vec![])), slot, stamp }),
+        ("items", ClientRequest::Read(Query::Items(ItemQuery { queue: queue.clone(), state: Some(ItemState::Failed), paging: paging.clone() })), Reply::Items { page: page(vec![view, failed]), slot, stamp }),
+        ("queues", ClientRequest::Read(Query::Queues(paging)), Reply::Queues { page: page(vec![depth]), slot, stamp }),
+        ("fail_with_cause", ClientRequest::fail_attempt(proof, Some(-9), "no disk".into()), said(Answer::AttemptFailed { item, retry_ms: None })),
+        ("items_with_cause", ClientRequest::Read(Query::Items(ItemQuery { queue, state: None, paging: Paging::default() })), Reply::Items { page: page(vec![with_cause]), slot, stamp }),
+        ("claim_with_value", ClientRequest::Acquire(Acquire::of(campaign, Lifetime::Static)), Reply::Decided { answer: Answer::Granted(grant()), token: Some(Token([5; 32])), item: None, slot, unheard: None }),
     ]
 }
 
@@ -63,13 +63,13 @@ fn samples() -> Vec<(&'static str, Ask, Reply)> {
 fn requests_and_replies_arrive_as_they_were_sent_in_golden_bytes() {
     let mut all = Vec::new();
     for (name, ask, reply) in samples() {
-        let (mut server, request) = (server(), requests::bytes_of(&Client::Key(ID), &ask));
+        let (mut server, request) = (server(), requests::bytes_of(&RetryIdentity::Key(ID), &ask));
         let (asked, mut out) = read(&mut server, &request);
         assert_eq!(asked[0].request.ask, ask, "{name}");
         assert!(server.reply(&config(), asked[0].number, &reply, &mut out));
         all.extend([(name, request), (name, out.clone().freeze())]);
         let message = heard_as(reply, false);
-        assert_eq!(messages(&mut out), [Heard { id: ID, message }], "{name}");
+        assert_eq!(messages(&mut out), [Response { id: ID, message }], "{name}");
     }
     let golden = include_str!("../../../../../tests/vectors/client_work.txt");
     assert_golden(golden, all.into_iter());

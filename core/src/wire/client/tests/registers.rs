@@ -45,7 +45,7 @@ fn the_session_stays_when_the_claim_was_made() {
     let mut server = server();
     prove(&mut server);
     let mut out = BytesMut::new();
-    let ask = Ask::Servers;
+    let ask = ClientRequest::Servers;
     let mut caller = ClientConnection::default();
     caller.ask(ID, &in_session(1), &ask, &mut out);
     let first = out.len();
@@ -148,8 +148,8 @@ fn a_length_over_its_cap_ends_the_connection_before_its_bytes_come() {
 fn a_name_at_its_cap_is_taken() {
     let name = "n".repeat(1024);
     let mut bytes = BytesMut::new();
-    let ask = Ask::Read(Query::Inspect { key: path(&name) });
-    ClientConnection::default().ask(ID, &Client::None, &ask, &mut bytes);
+    let ask = ClientRequest::Read(Query::Inspect { key: path(&name) });
+    ClientConnection::default().ask(ID, &RetryIdentity::None, &ask, &mut bytes);
     assert_eq!(read(&mut server(), &bytes).0[0].request.ask, ask);
 }
 
@@ -191,8 +191,8 @@ const ADD_KEY: &[u8] = b"\x70\x1d";
 fn keys_are_added_to_a_claim() {
     const OTHER: &[u8] = b"\x90\x05\0\x01y";
     const SHARED: &[u8] = b"\0\0\x01";
-    let both = |ask: &Ask| {
-        let Ask::Acquire(acquire) = ask else {
+    let both = |ask: &ClientRequest| {
+        let ClientRequest::Acquire(acquire) = ask else {
             panic!("a claim")
         };
         let parts = acquire.parts.iter();
@@ -207,7 +207,7 @@ fn keys_are_added_to_a_claim() {
         let bytes = join(&[&[static_life, NAME, SHARED, ADD_KEY], end].concat());
         let (asked, _) = read(&mut server(), &bytes);
         let found = both(&asked[0].request.ask);
-        assert_eq!(found, (expected.clone(), Life::Static));
+        assert_eq!(found, (expected.clone(), Lifetime::Static));
     }
 }
 
@@ -299,10 +299,16 @@ fn only_a_client_that_proved_a_session_uses_it() {
         after: Fence::default(),
     };
     let asks = [
-        (Client::None, Ask::Read(contents)),
-        (in_session(1), Ask::Acquire(acquire("x", 0))),
-        (Client::None, Ask::KeepAlive { session: SESSION }),
-        (Client::None, Ask::CloseSession { session: SESSION }),
+        (RetryIdentity::None, ClientRequest::Read(contents)),
+        (in_session(1), ClientRequest::Acquire(acquire("x", 0))),
+        (
+            RetryIdentity::None,
+            ClientRequest::KeepAlive { session: SESSION },
+        ),
+        (
+            RetryIdentity::None,
+            ClientRequest::CloseSession { session: SESSION },
+        ),
     ];
     for (client, ask) in asks {
         let bytes = requests::bytes_of(&client, &ask);
@@ -316,15 +322,18 @@ fn only_a_client_that_proved_a_session_uses_it() {
 #[test]
 fn a_wrong_secret_proves_nothing() {
     let mut server = server();
-    let ask = Ask::Resume {
+    let ask = ClientRequest::Resume {
         session: SESSION,
         secret: Token([0; 32]),
     };
-    let (asked, mut out) = read(&mut server, &requests::bytes_of(&Client::None, &ask));
+    let (asked, mut out) = read(&mut server, &requests::bytes_of(&RetryIdentity::None, &ask));
     let failed = Reply::Failed(Failure::BadProof);
     server.reply(&config(), asked[0].number, &failed, &mut out);
-    let keep_alive = Ask::KeepAlive { session: SESSION };
-    let (asked, mut out) = read(&mut server, &requests::bytes_of(&Client::None, &keep_alive));
+    let keep_alive = ClientRequest::KeepAlive { session: SESSION };
+    let (asked, mut out) = read(
+        &mut server,
+        &requests::bytes_of(&RetryIdentity::None, &keep_alive),
+    );
     assert_eq!(asked, []);
     assert_eq!(refusal(&mut out).code, codes::UNPROVED_SESSION.number);
 }
@@ -347,13 +356,13 @@ fn one_request_too_many_is_busy_and_one_answer_makes_room() {
 #[test]
 fn a_connection_has_at_most_64_sessions() {
     let mut server = server();
-    let open = Ask::OpenSession {
+    let open = ClientRequest::OpenSession {
         ttl_ms: 1000,
         identifier: Bytes::new(),
         threads: false,
         grace_ms: None,
     };
-    let open = requests::bytes_of(&Client::None, &open);
+    let open = requests::bytes_of(&RetryIdentity::None, &open);
     for number in 1..=64 {
         let (asked, mut out) = read(&mut server, &open);
         let answer = crate::protocol::answer::Answer::SessionOpened {
@@ -415,11 +424,16 @@ fn a_connection_has_at_most_64_sessions_however_fast_it_asks() {
     let mut server = server();
     let resume = |server: &mut ServerConnection, number| {
         let mut out = BytesMut::new();
-        let ask = Ask::Resume {
+        let ask = ClientRequest::Resume {
             session: SessionId::new(number),
             secret: Token([3; 32]),
         };
-        ClientConnection::default().ask(RequestId::new(number), &Client::None, &ask, &mut out);
+        ClientConnection::default().ask(
+            RequestId::new(number),
+            &RetryIdentity::None,
+            &ask,
+            &mut out,
+        );
         let (asked, mut out) = read(server, &out);
         let is_asked = asked.first().map(|asked| asked.number);
         is_asked.ok_or_else(|| refusal(&mut out).code)

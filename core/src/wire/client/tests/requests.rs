@@ -3,8 +3,8 @@
 use super::*;
 use crate::base::ids::{Slot, TraceId, Version};
 use crate::base::limits::PAGE_MAX;
-use crate::base::token::{Act, PrivateKey};
-use crate::node::input::{Timing, Watch, Watched};
+use crate::base::token::{PrivateKey, SignedAction};
+use crate::node::input::{RequestTiming, Watch, Watched};
 use crate::protocol::command::{Cause, Force, Kill, Write};
 use crate::protocol::key::Value;
 use crate::protocol::tags::Tags;
@@ -24,8 +24,8 @@ fn proof(session: Option<SessionId>) -> Proof {
     }
 }
 
-fn convert(session: Option<SessionId>, parts: Parts, wait_ms: u64) -> Ask {
-    Ask::Convert(Convert {
+fn convert(session: Option<SessionId>, parts: LockSet, wait_ms: u64) -> ClientRequest {
+    ClientRequest::Convert(Convert {
         parts,
         fence: Fence::new(17),
         session,
@@ -70,9 +70,9 @@ fn write() -> Write {
     }
 }
 
-fn explain(ask: Ask, is_stale: bool) -> Ask {
+fn explain(ask: ClientRequest, is_stale: bool) -> ClientRequest {
     let ask = Box::new(ask);
-    Ask::Explain { ask, is_stale }
+    ClientRequest::Explain { ask, is_stale }
 }
 
 fn all() -> Scope {
@@ -89,97 +89,97 @@ fn some() -> Scope {
 
 /// One request of each kind, with its name in the golden file.
 #[rustfmt::skip]
-pub(super) fn samples() -> Vec<(&'static str, Client, Ask)> {
-    let none = Client::None;
+pub(super) fn samples() -> Vec<(&'static str, RetryIdentity, ClientRequest)> {
+    let none = RetryIdentity::None;
     let session = SESSION;
-    let by_id = Client::Key(ID);
-    let shared = Acquire { parts: Parts::one(path("deploy/prod"), Mode::Shared), life: Life::Static, holder: Bytes::new(), ..acquire("deploy/prod", 0) };
+    let by_id = RetryIdentity::Key(ID);
+    let shared = Acquire { parts: LockSet::one(path("deploy/prod"), Mode::Shared), life: Lifetime::Static, holder: Bytes::new(), ..acquire("deploy/prod", 0) };
     let many = Acquire { parts: many(), ..acquire("deploy/prod", 0) };
-    let mode = Acquire { parts: Parts::one(path("a"), Mode::ProtectedWrite), ..acquire("a", 0) };
-    let permits = Acquire { parts: Parts::one(path("jobs"), PERMITS), ..acquire("jobs", 0) };
-    let again = Acquire { life: Life::Session, reentrant: true, ..acquire("deploy/prod", 0) };
+    let mode = Acquire { parts: LockSet::one(path("a"), Mode::ProtectedWrite), ..acquire("a", 0) };
+    let permits = Acquire { parts: LockSet::one(path("jobs"), PERMITS), ..acquire("jobs", 0) };
+    let again = Acquire { life: Lifetime::Session, reentrant: true, ..acquire("deploy/prod", 0) };
     let delayed = Acquire { delay_ms: 15_000, ..acquire("deploy/prod", 0) };
     let urgent = Acquire { priority: 9, ..acquire("deploy/prod", 30_000) };
-    let lives = Acquire { life: Life::Session, ..acquire("deploy/prod", 30_000) };
+    let lives = Acquire { life: Lifetime::Session, ..acquire("deploy/prod", 30_000) };
     vec![
-        ("set_lock", by_id, Ask::Acquire(acquire("deploy/prod", 0))),
-        ("set_lock_unremembered", none, Ask::Acquire(acquire("deploy/prod", 0))),
-        ("set_lock_shared_static", none, Ask::Acquire(shared)),
-        ("set_lock_many", by_id, Ask::Acquire(many)),
-        ("set_lock_mode", by_id, Ask::Acquire(mode)),
-        ("set_lock_permits", by_id, Ask::Acquire(permits)),
-        ("resize", by_id, Ask::Resize { key: path("jobs"), capacity: 300 }),
-        ("force_unlock", by_id, Ask::Force(taken("olga"))),
-        ("revoke", by_id, Ask::Force(Force { after_ms: Some(30_000), ..taken("olga") })),
-        ("force_unlock_nameless", none, Ask::Force(taken(""))),
-        ("kill_session", by_id, Ask::Kill(Kill { session: SessionId::new(7), cause: taken("olga").cause })),
-        ("set_lock_wait", by_id, Ask::Acquire(acquire("deploy/prod", 30_000))),
-        ("set_lock_wait_session", in_session(4), Ask::Acquire(lives)),
-        ("set_lock_reentrant", in_session(6), Ask::Acquire(again)),
-        ("set_lock_delayed", by_id, Ask::Acquire(delayed)),
-        ("set_lock_urgent", by_id, Ask::Acquire(urgent)),
-        ("set_lock_any", by_id, Ask::Acquire(any_lock())),
-        ("set_lock_fixed", by_id, Ask::Acquire(Acquire { life: Life::Fixed { ms: 7 << 32 }, ..acquire("deploy/prod", 0) })),
-        ("write", by_id, Ask::Write { write: Box::new(write()), proof: None }),
-        ("write_in_a_name", in_session(8), Ask::Write { write: Box::new(Write { value: Some(Bytes::from_static(b"10.0.0.7")), ..Write::on(path("deploy/prod")) }), proof: Some(proof(Some(session))) }),
-        ("list_by_labels", none, Ask::Read(Query::List(Listing { labels: Some(Selector::parse("team = any").unwrap()), limit: 9, ..Listing::default() }))),
-        ("unlock_all", in_session(7), Ask::Release { proof: proof(Some(session)), all: true }),
-        ("unlock", none, Ask::release(proof(None))),
-        ("unlock_signed", none, Ask::release(proof(None).signed(&PrivateKey::new([9; 32]), Act::Release { all: false }).unwrap())),
-        ("unlock_session", in_session(5), Ask::release(proof(Some(session)))),
-        ("transfer", by_id, Ask::Transfer { proof: proof(None), to: TicketId::new(12) }),
-        ("renew", none, Ask::Renew { proof: proof(None), ttl_ms: None }),
-        ("renew_ttl", none, Ask::Renew { proof: proof(None), ttl_ms: Some(60_000) }),
-        ("convert", none, convert(None, Parts::one(path("deploy/prod"), Mode::Shared), 0)),
+        ("set_lock", by_id, ClientRequest::Acquire(acquire("deploy/prod", 0))),
+        ("set_lock_unremembered", none, ClientRequest::Acquire(acquire("deploy/prod", 0))),
+        ("set_lock_shared_static", none, ClientRequest::Acquire(shared)),
+        ("set_lock_many", by_id, ClientRequest::Acquire(many)),
+        ("set_lock_mode", by_id, ClientRequest::Acquire(mode)),
+        ("set_lock_permits", by_id, ClientRequest::Acquire(permits)),
+        ("resize", by_id, ClientRequest::Resize { key: path("jobs"), capacity: 300 }),
+        ("force_unlock", by_id, ClientRequest::Force(taken("olga"))),
+        ("revoke", by_id, ClientRequest::Force(Force { after_ms: Some(30_000), ..taken("olga") })),
+        ("force_unlock_nameless", none, ClientRequest::Force(taken(""))),
+        ("kill_session", by_id, ClientRequest::Kill(Kill { session: SessionId::new(7), cause: taken("olga").cause })),
+        ("set_lock_wait", by_id, ClientRequest::Acquire(acquire("deploy/prod", 30_000))),
+        ("set_lock_wait_session", in_session(4), ClientRequest::Acquire(lives)),
+        ("set_lock_reentrant", in_session(6), ClientRequest::Acquire(again)),
+        ("set_lock_delayed", by_id, ClientRequest::Acquire(delayed)),
+        ("set_lock_urgent", by_id, ClientRequest::Acquire(urgent)),
+        ("set_lock_any", by_id, ClientRequest::Acquire(any_lock())),
+        ("set_lock_fixed", by_id, ClientRequest::Acquire(Acquire { life: Lifetime::Fixed { ms: 7 << 32 }, ..acquire("deploy/prod", 0) })),
+        ("write", by_id, ClientRequest::Write { write: Box::new(write()), proof: None }),
+        ("write_in_a_name", in_session(8), ClientRequest::Write { write: Box::new(Write { value: Some(Bytes::from_static(b"10.0.0.7")), ..Write::on(path("deploy/prod")) }), proof: Some(proof(Some(session))) }),
+        ("list_by_labels", none, ClientRequest::Read(Query::List(Listing { labels: Some(Selector::parse("team = any").unwrap()), limit: 9, ..Listing::default() }))),
+        ("unlock_all", in_session(7), ClientRequest::Release { proof: proof(Some(session)), all: true }),
+        ("unlock", none, ClientRequest::release(proof(None))),
+        ("unlock_signed", none, ClientRequest::release(proof(None).signed(&PrivateKey::new([9; 32]), SignedAction::Release { all: false }).unwrap())),
+        ("unlock_session", in_session(5), ClientRequest::release(proof(Some(session)))),
+        ("transfer", by_id, ClientRequest::Transfer { proof: proof(None), to: TicketId::new(12) }),
+        ("renew", none, ClientRequest::Renew { proof: proof(None), ttl_ms: None }),
+        ("renew_ttl", none, ClientRequest::Renew { proof: proof(None), ttl_ms: Some(60_000) }),
+        ("convert", none, convert(None, LockSet::one(path("deploy/prod"), Mode::Shared), 0)),
         ("convert_many", in_session(8), convert(Some(session), super::many(), 30_000)),
-        ("cancel", none, Ask::Cancel { ticket: TicketId::new(12) }),
-        ("open_session", by_id, Ask::OpenSession { ttl_ms: 10_000, identifier: Bytes::new(), threads: false, grace_ms: None }),
-        ("open_session_named", by_id, Ask::OpenSession { ttl_ms: 10_000, identifier: Bytes::from_static(b"host-7"), threads: false, grace_ms: None }),
-        ("open_session_threads", by_id, Ask::OpenSession { ttl_ms: 10_000, identifier: Bytes::new(), threads: true, grace_ms: None }),
-        ("open_session_connected", by_id, Ask::OpenSession { ttl_ms: 10_000, identifier: Bytes::new(), threads: false, grace_ms: Some(2_000) }),
-        ("pass", by_id, Ask::Pass { key: path("deploy/prod"), fence: Some(Fence::new(17)) }),
-        ("pass_no_gate", by_id, Ask::Pass { key: path("deploy/prod"), fence: None }),
-        ("resume_session", none, Ask::Resume { session, secret: Token([3; 32]) }),
-        ("keep_alive", none, Ask::KeepAlive { session }),
-        ("close_session", none, Ask::CloseSession { session }),
+        ("cancel", none, ClientRequest::Cancel { ticket: TicketId::new(12) }),
+        ("open_session", by_id, ClientRequest::OpenSession { ttl_ms: 10_000, identifier: Bytes::new(), threads: false, grace_ms: None }),
+        ("open_session_named", by_id, ClientRequest::OpenSession { ttl_ms: 10_000, identifier: Bytes::from_static(b"host-7"), threads: false, grace_ms: None }),
+        ("open_session_threads", by_id, ClientRequest::OpenSession { ttl_ms: 10_000, identifier: Bytes::new(), threads: true, grace_ms: None }),
+        ("open_session_connected", by_id, ClientRequest::OpenSession { ttl_ms: 10_000, identifier: Bytes::new(), threads: false, grace_ms: Some(2_000) }),
+        ("pass", by_id, ClientRequest::Pass { key: path("deploy/prod"), fence: Some(Fence::new(17)) }),
+        ("pass_no_gate", by_id, ClientRequest::Pass { key: path("deploy/prod"), fence: None }),
+        ("resume_session", none, ClientRequest::Resume { session, secret: Token([3; 32]) }),
+        ("keep_alive", none, ClientRequest::KeepAlive { session }),
+        ("close_session", none, ClientRequest::CloseSession { session }),
     ].into_iter().chain(queries()).collect()
 }
 
 /// The requests that change nothing.
 #[rustfmt::skip]
-fn queries() -> Vec<(&'static str, Client, Ask)> {
-    let (none, session) = (Client::None, SESSION);
+fn queries() -> Vec<(&'static str, RetryIdentity, ClientRequest)> {
+    let (none, session) = (RetryIdentity::None, SESSION);
     let page = Listing { prefix: Bytes::from_static(b"_path"), after: Some(path("a")), limit: 10, ..Listing::default() };
     let chosen = Listing { selector: Selector::parse("shard>=5u8 and env=any").ok(), order: Order::parse("shard,-env").unwrap(), limit: 10, ..Listing::default() };
     vec![
-        ("query", none, Ask::Read(Query::Inspect { key: path("deploy/prod") })),
-        ("list", none, Ask::Read(Query::List(Listing { limit: PAGE_MAX, ..Listing::default() }))),
-        ("list_tolerated", none, Ask::Read(Query::List(Listing { tolerates: Some(tags("night")), limit: 9, ..Listing::default() }))),
-        ("list_after", none, Ask::Read(Query::List(page.clone()))),
-        ("list_chosen", none, Ask::Read(Query::List(chosen))),
-        ("servers", none, Ask::Servers),
-        ("belongings", none, Ask::Read(Query::SessionContents { session, after: Fence::new(16) })),
-        ("place", none, Ask::Read(Query::Position { ticket: TicketId::new(12) })),
-        ("explain", none, explain(Ask::Acquire(acquire("deploy/prod", 0)), false)),
-        ("explain_stale", none, explain(Ask::Acquire(any_lock()), true)),
-        ("explain_unlock", in_session(9), explain(Ask::release(proof(Some(session))), false)),
-        ("explain_kill", none, explain(Ask::Kill(Kill { session: SessionId::new(7), cause: taken("olga").cause }), false)),
-        ("place_stale", none, Ask::Stale(Query::Position { ticket: TicketId::new(12) })),
-        ("history", none, Ask::Read(Query::Events(EventQuery { of: Scope::Lock(path("deploy/prod")), after: None, limit: 20 }))),
-        ("history_of_some", none, Ask::Read(Query::Events(EventQuery { of: some(), after: Some(EventId { slot: Slot::new(99), number: 2 }), limit: 20 }))),
-        ("history_stale", none, Ask::Stale(Query::Events(EventQuery { of: all(), after: None, limit: 20 }))),
-        ("place_moves", none, Ask::Watch(Watch { what: Watched::Position { ticket: TicketId::new(77), position: 3 }, wait_ms: 60_000 })),
-        ("watch", none, Ask::Watch(Watch { what: Watched::Locks(EventQuery { of: Scope::Lock(path("deploy/prod")), after: Some(EventId::end_of(Slot::new(99))), limit: 1000 }), wait_ms: 60_000 })),
-        ("query_stale", none, Ask::Stale(Query::Inspect { key: path("deploy/prod") })),
-        ("list_stale", none, Ask::Stale(Query::List(page))),
-        ("verify", none, Ask::Read(Query::Verify(Verify::fence(path("deploy/prod"), Fence::new(17))))),
-        ("verify_proof", none, Ask::Read(Query::Verify(Verify::from(proof(None))))),
-        ("verify_session", none, Ask::Read(Query::Verify(Verify::from(proof(Some(session)))))),
-        ("verify_stale", none, Ask::Stale(Query::Verify(Verify::from(proof(Some(session)))))),
+        ("query", none, ClientRequest::Read(Query::Inspect { key: path("deploy/prod") })),
+        ("list", none, ClientRequest::Read(Query::List(Listing { limit: PAGE_MAX, ..Listing::default() }))),
+        ("list_tolerated", none, ClientRequest::Read(Query::List(Listing { tolerates: Some(tags("night")), limit: 9, ..Listing::default() }))),
+        ("list_after", none, ClientRequest::Read(Query::List(page.clone()))),
+        ("list_chosen", none, ClientRequest::Read(Query::List(chosen))),
+        ("servers", none, ClientRequest::Servers),
+        ("belongings", none, ClientRequest::Read(Query::SessionContents { session, after: Fence::new(16) })),
+        ("place", none, ClientRequest::Read(Query::Position { ticket: TicketId::new(12) })),
+        ("explain", none, explain(ClientRequest::Acquire(acquire("deploy/prod", 0)), false)),
+        ("explain_stale", none, explain(ClientRequest::Acquire(any_lock()), true)),
+        ("explain_unlock", in_session(9), explain(ClientRequest::release(proof(Some(session))), false)),
+        ("explain_kill", none, explain(ClientRequest::Kill(Kill { session: SessionId::new(7), cause: taken("olga").cause }), false)),
+        ("place_stale", none, ClientRequest::Stale(Query::Position { ticket: TicketId::new(12) })),
+        ("history", none, ClientRequest::Read(Query::Events(EventQuery { of: Scope::Lock(path("deploy/prod")), after: None, limit: 20 }))),
+        ("history_of_some", none, ClientRequest::Read(Query::Events(EventQuery { of: some(), after: Some(EventId { slot: Slot::new(99), number: 2 }), limit: 20 }))),
+        ("history_stale", none, ClientRequest::Stale(Query::Events(EventQuery { of: all(), after: None, limit: 20 }))),
+        ("place_moves", none, ClientRequest::Watch(Watch { what: Watched::Position { ticket: TicketId::new(77), position: 3 }, wait_ms: 60_000 })),
+        ("watch", none, ClientRequest::Watch(Watch { what: Watched::Locks(EventQuery { of: Scope::Lock(path("deploy/prod")), after: Some(EventId::end_of(Slot::new(99))), limit: 1000 }), wait_ms: 60_000 })),
+        ("query_stale", none, ClientRequest::Stale(Query::Inspect { key: path("deploy/prod") })),
+        ("list_stale", none, ClientRequest::Stale(Query::List(page))),
+        ("verify", none, ClientRequest::Read(Query::Verify(Verify::fence(path("deploy/prod"), Fence::new(17))))),
+        ("verify_proof", none, ClientRequest::Read(Query::Verify(Verify::from(proof(None))))),
+        ("verify_session", none, ClientRequest::Read(Query::Verify(Verify::from(proof(Some(session)))))),
+        ("verify_stale", none, ClientRequest::Stale(Query::Verify(Verify::from(proof(Some(session)))))),
     ]
 }
 
-pub(super) fn bytes_of(client: &Client, ask: &Ask) -> Bytes {
+pub(super) fn bytes_of(client: &RetryIdentity, ask: &ClientRequest) -> Bytes {
     let mut out = BytesMut::new();
     ClientConnection::default().ask(ID, client, ask, &mut out);
     out.freeze()
@@ -215,7 +215,7 @@ fn every_request_is_heard_as_it_was_said() {
             trace,
             from: None,
             claimant: None,
-            timing: Timing::default(),
+            timing: RequestTiming::default(),
             ask,
         };
         assert_eq!(asked.len(), 1, "{name}");
@@ -251,27 +251,27 @@ fn what_is_not_said_has_a_default() {
     let bytes = b"\x90\x05\0\x03a/b\x70\0";
     let (asked, _) = read(&mut server(), bytes);
     let expected = Acquire {
-        life: Life::Lease { ttl_ms: 30_000 },
+        life: Lifetime::Lease { ttl_ms: 30_000 },
         holder: Bytes::new(),
         ..acquire("a/b", 0)
     };
-    assert_eq!(asked[0].request.ask, Ask::Acquire(expected));
-    assert_eq!(asked[0].request.client, Client::None);
+    assert_eq!(asked[0].request.ask, ClientRequest::Acquire(expected));
+    assert_eq!(asked[0].request.client, RetryIdentity::None);
 
     // 5 s with the command of the first protocol, and a wait without an end.
     let bytes = b"\x90\x05\0\x03a/b\x20\0\0\0\0\x05\x70\x01";
     let (asked, _) = read(&mut server(), bytes);
-    let Ask::Acquire(acquire) = &asked[0].request.ask else {
+    let ClientRequest::Acquire(acquire) = &asked[0].request.ask else {
         panic!("a claim was made");
     };
-    assert_eq!(acquire.life, Life::Lease { ttl_ms: 5_000 });
+    assert_eq!(acquire.life, Lifetime::Lease { ttl_ms: 5_000 });
     assert_eq!(acquire.wait_ms, crate::base::limits::WAIT_MS_MAX);
 }
 
 /// A client that takes a lock from its holder must confirm that it knows the consequences.
 #[test]
 fn what_is_not_said_to_be_hard_is_not_taken() {
-    let mut said = bytes_of(&Client::None, &Ask::Force(taken("olga"))).to_vec();
+    let mut said = bytes_of(&RetryIdentity::None, &ClientRequest::Force(taken("olga"))).to_vec();
     let hard = said.windows(3).position(|bytes| bytes == [0, 0x0e, 1]);
     said[hard.unwrap() + 2] = 0;
     let (asked, mut out) = read(&mut server(), &said);
@@ -297,10 +297,10 @@ fn any_key() -> impl Strategy<Value = Key> {
     Union::new([path.boxed(), pairs.boxed()])
 }
 
-fn any_client() -> impl Strategy<Value = Client> {
+fn any_client() -> impl Strategy<Value = RetryIdentity> {
     Union::new([
-        Just(Client::None).boxed(),
-        Just(Client::Key(ID)).boxed(),
+        Just(RetryIdentity::None).boxed(),
+        Just(RetryIdentity::Key(ID)).boxed(),
         (1..u64::MAX).prop_map(in_session).boxed(),
     ])
 }
@@ -319,9 +319,9 @@ fn any_mode() -> impl Strategy<Value = Mode> {
     Union::new([permits.boxed(), classical.boxed()])
 }
 
-fn any_life() -> impl Strategy<Value = Life> {
-    let lease = any::<u64>().prop_map(|ttl_ms| Life::Lease { ttl_ms });
-    Union::new([lease.boxed(), Just(Life::Static).boxed()])
+fn any_life() -> impl Strategy<Value = Lifetime> {
+    let lease = any::<u64>().prop_map(|ttl_ms| Lifetime::Lease { ttl_ms });
+    Union::new([lease.boxed(), Just(Lifetime::Static).boxed()])
 }
 
 proptest! {
@@ -337,10 +337,10 @@ proptest! {
         holder in prop::collection::vec(any::<u8>(), 0..128),
     ) {
         let part = |(key, mode)| Part { key, mode };
-        let parts = Parts::new(keys.into_iter().map(part).collect()).unwrap();
+        let parts = LockSet::new(keys.into_iter().map(part).collect()).unwrap();
         let holder = Bytes::from(holder);
         let delay_ms = delay_ms.into();
-        let ask = Ask::Acquire(Acquire { wait_ms, holder, reentrant, delay_ms, priority, ..Acquire::of(parts, life) });
+        let ask = ClientRequest::Acquire(Acquire { wait_ms, holder, reentrant, delay_ms, priority, ..Acquire::of(parts, life) });
         let mut server = server();
         prove(&mut server);
         let (asked, _) = read(&mut server, &bytes_of(&client, &ask));
@@ -359,8 +359,8 @@ proptest! {
     ) {
         let session = session.filter(|id| *id != 0).map(SessionId::new);
         let proof = Proof { key, fence: Fence::new(fence), session, token: Token(token), bound: None };
-        for ask in [Ask::Release { proof: proof.clone(), all }, Ask::Renew { proof, ttl_ms }] {
-            let (asked, _) = read(&mut server(), &bytes_of(&Client::None, &ask));
+        for ask in [ClientRequest::Release { proof: proof.clone(), all }, ClientRequest::Renew { proof, ttl_ms }] {
+            let (asked, _) = read(&mut server(), &bytes_of(&RetryIdentity::None, &ask));
             prop_assert_eq!(&asked[0].request.ask, &ask);
         }
     }

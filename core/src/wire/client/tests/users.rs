@@ -24,7 +24,7 @@ pub(super) fn on_behalf_of() -> Bytes {
         ClientConnection::default().on_behalf_of("alice"),
         BytesMut::new(),
     );
-    caller.ask(ID, &Client::None, &Ask::Me, &mut out);
+    caller.ask(ID, &RetryIdentity::None, &ClientRequest::Me, &mut out);
     out.freeze()
 }
 
@@ -76,7 +76,7 @@ fn what_follows_an_unreadable_api_key_is_asked_with_an_unknown_one() {
     put_execute(&mut without_key, opcodes::AUTHENTICATE);
     assert!(read(&mut server, &without_key).0.is_empty());
     let mut next = BytesMut::new();
-    ClientConnection::default().ask(ID, &Client::None, &Ask::Servers, &mut next);
+    ClientConnection::default().ask(ID, &RetryIdentity::None, &ClientRequest::Servers, &mut next);
     let (asked, _) = read(&mut server, &next);
     let unknown = Principal::Key(KeyHash::default());
     assert_eq!(asked[0].request.principal, unknown);
@@ -86,9 +86,9 @@ fn what_follows_an_unreadable_api_key_is_asked_with_an_unknown_one() {
 fn what_follows_an_api_key_is_asked_as_its_user() {
     let (mut server, mut said) = (server(), BytesMut::new());
     let mut caller = ClientConnection::default();
-    caller.ask(ID, &Client::None, &Ask::Servers, &mut said);
+    caller.ask(ID, &RetryIdentity::None, &ClientRequest::Servers, &mut said);
     said.extend_from_slice(&authenticate());
-    caller.ask(ID, &Client::None, &Ask::Servers, &mut said);
+    caller.ask(ID, &RetryIdentity::None, &ClientRequest::Servers, &mut said);
     let (asked, out) = read(&mut server, &said);
     assert!(out.is_empty());
     let key = Principal::Key(KeyHash::of(API_KEY));
@@ -97,9 +97,9 @@ fn what_follows_an_api_key_is_asked_as_its_user() {
         .map(|asked| (asked.request.principal, &asked.request.ask))
         .collect();
     let expected = [
-        (Principal::Local, &Ask::Servers),
-        (key, &Ask::Me),
-        (key, &Ask::Servers),
+        (Principal::Local, &ClientRequest::Servers),
+        (key, &ClientRequest::Me),
+        (key, &ClientRequest::Servers),
     ];
     assert_eq!(found, expected);
 }
@@ -114,11 +114,18 @@ fn a_caller_says_its_api_key_before_all_else() {
         BytesMut::new(),
     );
     for _ in 0..2 {
-        caller.ask(ID, &Client::None, &Ask::Servers, &mut said);
+        caller.ask(ID, &RetryIdentity::None, &ClientRequest::Servers, &mut said);
     }
     let (asked, _) = read(&mut server(), &said);
     let asks: Vec<_> = asked.iter().map(|asked| &asked.request.ask).collect();
-    assert_eq!(asks, [&Ask::Me, &Ask::Servers, &Ask::Servers]);
+    assert_eq!(
+        asks,
+        [
+            &ClientRequest::Me,
+            &ClientRequest::Servers,
+            &ClientRequest::Servers
+        ]
+    );
     let key = Principal::Key(KeyHash::of(API_KEY));
     assert!(asked.iter().all(|asked| asked.request.principal == key));
 }
@@ -143,7 +150,7 @@ fn only_an_answer_about_the_api_key_makes_a_client_known() {
     let (mut server, mut caller) = (server(), ClientConnection::default());
     let mut said = BytesMut::from(&authenticate()[..]);
     for _ in 1..cases.len() {
-        caller.ask(ID, &Client::None, &Ask::Servers, &mut said);
+        caller.ask(ID, &RetryIdentity::None, &ClientRequest::Servers, &mut said);
     }
     let (asked, _) = read(&mut server, &said);
     assert_eq!(asked.len(), cases.len());
@@ -193,12 +200,17 @@ fn a_client_is_told_its_user_or_why_authentication_failed() {
 fn a_user_does_not_hear_from_the_protocol_which_zones_there_are() {
     let mut said = BytesMut::from(&authenticate()[..]);
     let mut caller = ClientConnection::default().in_zone("other");
-    caller.ask(ID, &Client::None, &Ask::Acquire(acquire("a", 0)), &mut said);
+    caller.ask(
+        ID,
+        &RetryIdentity::None,
+        &ClientRequest::Acquire(acquire("a", 0)),
+        &mut said,
+    );
     let (asked, out) = read(&mut server(), &said);
     assert!(out.is_empty());
     let zone = "other".into();
-    let ask = Box::new(Ask::Acquire(acquire("a", 0)));
-    assert_eq!(asked[1].request.ask, Ask::Elsewhere { zone, ask });
+    let ask = Box::new(ClientRequest::Acquire(acquire("a", 0)));
+    assert_eq!(asked[1].request.ask, ClientRequest::Elsewhere { zone, ask });
 }
 
 /// A service says it once on each connection, and the server keeps it.
@@ -209,10 +221,10 @@ fn a_caller_says_on_whose_behalf_it_asks() {
         BytesMut::new(),
     );
     for _ in 0..2 {
-        caller.ask(ID, &Client::None, &Ask::Servers, &mut said);
+        caller.ask(ID, &RetryIdentity::None, &ClientRequest::Servers, &mut said);
     }
     put_text(&mut said, opcodes::ON_BEHALF_OF, b"");
-    caller.ask(ID, &Client::None, &Ask::Servers, &mut said);
+    caller.ask(ID, &RetryIdentity::None, &ClientRequest::Servers, &mut said);
     let (asked, _) = read(&mut server(), &said);
     let others: Vec<_> = asked
         .iter()

@@ -3,10 +3,11 @@
 use super::requests::tags;
 use super::*;
 use crate::base::ids::Version;
-use crate::protocol::answer::{Blocker, Grant, Taken};
+use crate::protocol::answer::{Blocker, Grant, TakenGrant};
 use crate::protocol::key::Value;
 use crate::query::{
-    CardView, HolderView, LockView, PlaceView, SessionContents, Verdict, WaiterView, WaitingView,
+    HolderView, LockView, MetadataView, PositionView, SessionContents, Verdict, WaiterView,
+    WaitingView,
 };
 
 pub(super) fn wanted_back() -> LockView {
@@ -24,8 +25,8 @@ pub(super) fn with_others() -> LockView {
     view
 }
 
-pub(super) const fn left(fence: Fence, remaining_ms: u64) -> Taken {
-    Taken {
+pub(super) const fn left(fence: Fence, remaining_ms: u64) -> TakenGrant {
+    TakenGrant {
         fence,
         remaining_ms,
     }
@@ -77,7 +78,7 @@ pub(super) fn urgent() -> LockView {
 
 /// A lock with a gate but no data.
 pub(super) fn gated() -> LockView {
-    let card = written().card.map(|card| CardView {
+    let card = written().card.map(|card| MetadataView {
         version: Version::default(),
         value: Bytes::new(),
         fence: Fence::default(),
@@ -90,7 +91,7 @@ pub(super) fn gated() -> LockView {
 
 /// A lock with data.
 pub(super) fn written() -> LockView {
-    let card = CardView {
+    let card = MetadataView {
         version: Version::new(4097),
         value: Bytes::from_static(b"10.0.0.7"),
         fence: Fence::new(17),
@@ -129,8 +130,8 @@ pub(super) fn entered() -> LockView {
     view
 }
 
-pub(super) fn place() -> PlaceView {
-    PlaceView {
+pub(super) fn place() -> PositionView {
+    PositionView {
         ticket: TicketId::new(12),
         position: 2,
         ahead: urgent().waiters,
@@ -151,7 +152,7 @@ pub(super) fn had(grants: Vec<Grant>) -> SessionContents {
         more: true,
         waiting: vec![WaitingView {
             waiter: urgent().waiters.remove(0),
-            parts: Parts::one(path("deploy/prod"), Mode::Shared),
+            parts: LockSet::one(path("deploy/prod"), Mode::Shared),
             position: 3,
         }],
     }

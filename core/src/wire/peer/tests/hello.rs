@@ -34,7 +34,7 @@ fn hello() -> Hello {
 }
 
 /// All answers to a hello, for the golden file.
-pub(super) fn samples() -> Vec<(&'static str, Body)> {
+pub(super) fn samples() -> Vec<(&'static str, FrameBody)> {
     let node = NodeId::new(2);
     let refusals = [
         (
@@ -86,8 +86,8 @@ pub(super) fn samples() -> Vec<(&'static str, Body)> {
         ("refused_not_approved", HelloRefusal::NotApproved { node }),
         ("refused_stands", HelloRefusal::Stands { node }),
     ];
-    let refusals = refusals.map(|(name, refusal)| (name, Body::Refused(refusal)));
-    let mut samples = vec![("hello", Body::Hello(changed(|hello| hello.level = 0)))];
+    let refusals = refusals.map(|(name, refusal)| (name, FrameBody::Refused(refusal)));
+    let mut samples = vec![("hello", FrameBody::Hello(changed(|hello| hello.level = 0)))];
     samples.extend(refusals);
     samples.extend(founding_samples());
     samples
@@ -95,7 +95,7 @@ pub(super) fn samples() -> Vec<(&'static str, Body)> {
 
 /// The messages of a founding. The hash in a list depends on the list's content, but its position
 /// does not.
-fn founding_samples() -> [(&'static str, Body); 3] {
+fn founding_samples() -> [(&'static str, FrameBody); 3] {
     let pairs = [(1, 0x1122), (2, 0x3344), (3, 0x5566)];
     let pair = |(node, incarnation)| (NodeId::new(node), Incarnation::new(incarnation));
     let founders = Founders::try_from(pairs.map(pair).to_vec()).unwrap();
@@ -113,7 +113,10 @@ fn founding_samples() -> [(&'static str, Body); 3] {
     ];
     stages.map(|(name, stage)| {
         let message = message.clone();
-        (name, Body::Bootstrap(BootstrapMessage { stage, ..message }))
+        (
+            name,
+            FrameBody::Bootstrap(BootstrapMessage { stage, ..message }),
+        )
     })
 }
 
@@ -191,7 +194,7 @@ fn a_member_comes_in_and_comes_in_again() {
 
 #[test]
 fn the_level_of_a_hello_stands_in_the_header_and_changes_nothing_else() {
-    let frame = |level| super::bytes_of(&Body::Hello(Hello { level, ..hello() }));
+    let frame = |level| super::bytes_of(&FrameBody::Hello(Hello { level, ..hello() }));
     let (without, with) = (frame(0), frame(3));
     assert_eq!(with[12..16], [3, 0, 0, 0]);
     assert_eq!(
@@ -200,7 +203,7 @@ fn the_level_of_a_hello_stands_in_the_header_and_changes_nothing_else() {
     );
     let Frame { header, body } = parse(&with).unwrap();
     assert_eq!(header, parse(&without).unwrap().header);
-    assert!(matches!(body, Body::Hello(Hello { level: 3, .. })));
+    assert!(matches!(body, FrameBody::Hello(Hello { level: 3, .. })));
 }
 
 #[test]
@@ -455,27 +458,27 @@ fn a_frame_of_another_sender_is_not_taken_for_the_links() {
     let expected = hello().header();
     assert_eq!(hello().check(&expected), Ok(()));
     let others = [
-        Header {
+        FrameHeader {
             group: GroupId::new(1),
             ..expected
         },
-        Header {
+        FrameHeader {
             cluster: 1,
             ..expected
         },
-        Header {
+        FrameHeader {
             epoch: Epoch::new(2),
             ..expected
         },
-        Header {
+        FrameHeader {
             from: NodeId::new(3),
             ..expected
         },
-        Header {
+        FrameHeader {
             incarnation: Incarnation::new(1),
             ..expected
         },
-        Header {
+        FrameHeader {
             boot: Boot::new(4),
             ..expected
         },

@@ -1,6 +1,6 @@
 //! Claims, and what stops them.
 
-use super::{Ledger, Share};
+use super::{Allocation, Ledger};
 use crate::work::MS;
 use crate::work::clients::SELECTED;
 use crate::work::limits::{Need, Pairs, Resource};
@@ -13,7 +13,7 @@ use tenure_core::query::{ChannelOrder, ItemView, Selector};
 const PRIORITY_STEP: u64 = 60_000 * MS;
 
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Wish {
+pub(super) enum ClaimTarget {
     /// Ordinary locks, and perhaps a number of permits for some pairs.
     Locks(Vec<Need>, Option<(Pairs, u32)>),
     Item(Worker),
@@ -51,12 +51,12 @@ impl Worker {
 
 #[derive(Clone, Debug)]
 pub(super) struct Claim {
-    pub(super) wish: Wish,
+    pub(super) wish: ClaimTarget,
     /// The lowest is served first.
     turn: (u64, TicketId),
     /// Whether others go first because it has no client.
     is_away: bool,
-    offer: Option<Share>,
+    offer: Option<Allocation>,
     /// The resources that it lacked when it began to wait.
     pub(super) lacked: Vec<Resource>,
 }
@@ -74,8 +74,8 @@ impl Claim {
         let came = now + u64::from(9 - claim.priority) * PRIORITY_STEP;
         Self {
             wish: match claim.parts.is_for_item() {
-                true => Wish::Item(Worker::of(claim)),
-                false => Wish::Locks(locks, limited),
+                true => ClaimTarget::Item(Worker::of(claim)),
+                false => ClaimTarget::Locks(locks, limited),
             },
             turn: (came, ticket.unwrap_or(TicketId::new(u64::MAX))),
             is_away: false,
@@ -88,11 +88,11 @@ impl Claim {
         self.turn.1
     }
 
-    pub(super) const fn offer(&self) -> Option<&Share> {
+    pub(super) const fn offer(&self) -> Option<&Allocation> {
         self.offer.as_ref()
     }
 
-    pub(super) fn be_offered(&mut self, share: Share) {
+    pub(super) fn be_offered(&mut self, share: Allocation) {
         self.offer = Some(share);
     }
 
@@ -128,8 +128,8 @@ impl Ledger {
     /// What a claim takes by the present limits. A worker takes nothing until it has a channel.
     pub(super) fn needs(&self, claim: &Claim, channel: Option<&Key>) -> Vec<Need> {
         let (mut locks, limited) = match &claim.wish {
-            Wish::Locks(locks, limited) => (locks.clone(), limited.clone()),
-            Wish::Item(_) => {
+            ClaimTarget::Locks(locks, limited) => (locks.clone(), limited.clone()),
+            ClaimTarget::Item(_) => {
                 let lock = channel.map(|key| Need::of_lock(key, true));
                 (Vec::from_iter(lock), channel.map(|key| (key.pairs(), 1)))
             }
@@ -166,7 +166,7 @@ impl Ledger {
 
     /// Whether a claim could be served. `ready` are the next items of the channels.
     pub(super) fn is_servable(&self, claim: &Claim, ready: &[ItemView]) -> bool {
-        let Wish::Item(worker) = &claim.wish else {
+        let ClaimTarget::Item(worker) = &claim.wish else {
             return !self.is_stopped(claim, None);
         };
         let mut channels = ready.iter().map(|item| &item.channel);

@@ -1,8 +1,8 @@
 //! The promises about grants, offers and refusals.
 
-use super::claims::{Claim, Wish, Worker};
-use super::{Held, Ledger, Share};
-use crate::invariants::{Broken, Checked, hold};
+use super::claims::{Claim, ClaimTarget, Worker};
+use super::{Allocation, Ledger, LiveGrant};
+use crate::invariants::{Checked, Violation, hold};
 use crate::work::clients::PAIRS;
 use crate::work::limits::Need;
 use crate::work::{Pace, ZONE};
@@ -62,9 +62,9 @@ impl Ledger {
     }
 
     /// Removes a claim from the waiting ones.
-    pub(super) fn leave(&mut self, ticket: TicketId) -> Result<Claim, Broken> {
+    pub(super) fn leave(&mut self, ticket: TicketId) -> Result<Claim, Violation> {
         let found = self.waiting.iter().position(|it| it.ticket() == ticket);
-        let at = found.ok_or_else(|| Broken("a wait ends once", ticket.to_string()))?;
+        let at = found.ok_or_else(|| Violation("a wait ends once", ticket.to_string()))?;
         Ok(self.waiting.remove(at))
     }
 
@@ -73,9 +73,9 @@ impl Ledger {
         match (answer, &claim.wish) {
             (Answer::Granted(grant), wish) => {
                 match wish {
-                    Wish::Item(_) => self.meet("a waiting worker gets an item"),
-                    Wish::Locks(_, Some(_)) => self.meet("a waiting claim gets permits"),
-                    Wish::Locks(_, None) => {}
+                    ClaimTarget::Item(_) => self.meet("a waiting worker gets an item"),
+                    ClaimTarget::Locks(_, Some(_)) => self.meet("a waiting claim gets permits"),
+                    ClaimTarget::Locks(_, None) => {}
                 }
                 self.hear_grant(&claim, grant)
             }
@@ -96,8 +96,8 @@ impl Ledger {
     ) -> Checked {
         let mut claim = self.leave(ticket)?;
         let channel = match &claim.wish {
-            Wish::Item(worker) => offered_channel((ticket, worker), later, machine),
-            Wish::Locks(..) => None,
+            ClaimTarget::Item(worker) => offered_channel((ticket, worker), later, machine),
+            ClaimTarget::Locks(..) => None,
         };
         if channel.is_some() {
             self.meet("an item is offered");
@@ -109,7 +109,7 @@ impl Ledger {
     }
 
     fn hear_grant(&mut self, claim: &Claim, grant: &Grant) -> Checked {
-        let channel = matches!(claim.wish, Wish::Item(_)).then(|| grant.key().clone());
+        let channel = matches!(claim.wish, ClaimTarget::Item(_)).then(|| grant.key().clone());
         let share = match claim.offer() {
             Some(offer) => offer.clone(),
             None => self.serve(claim, channel)?,
@@ -118,7 +118,7 @@ impl Ledger {
             let is_ready = self.items.take(channel, grant.fence, &grant.holder);
             hold(is_ready, "a worker gets an item", || format!("{grant:?}"))?;
         }
-        self.held.push(Held {
+        self.held.push(LiveGrant {
             fence: grant.fence,
             share,
             session: grant.session,
@@ -129,7 +129,7 @@ impl Ledger {
     }
 
     /// Checks that a claim may be offered or granted its locks, and returns them.
-    fn serve(&mut self, claim: &Claim, channel: Option<Key>) -> Result<Share, Broken> {
+    fn serve(&mut self, claim: &Claim, channel: Option<Key>) -> Result<Allocation, Violation> {
         let needs = self.needs(claim, channel.as_ref());
         let full = needs.iter().find(|need| !self.has_room(need));
         let promise = "no limit is exceeded, and no lock or channel has two holders";
@@ -142,7 +142,7 @@ impl Ledger {
         if limits.any(|name| name.contains('/')) {
             self.meet("an override counts");
         }
-        if let (Wish::Item(worker), Some(channel)) = (&claim.wish, &channel) {
+        if let (ClaimTarget::Item(worker), Some(channel)) = (&claim.wish, &channel) {
             let promise = "a worker gets a channel that it accepts";
             hold(self.accepts(worker, channel), promise, || {
                 channel.to_string()
@@ -152,7 +152,7 @@ impl Ledger {
                 false => self.overdue.clear(),
             }
         }
-        Ok(Share { needs, channel })
+        Ok(Allocation { needs, channel })
     }
 
     /// Checks the order among channels.

@@ -1,12 +1,12 @@
 //! The promises about the state after an entry.
 
 use super::Ledger;
-use super::claims::Wish;
+use super::claims::ClaimTarget;
 use crate::invariants::{Checked, hold};
 use crate::run::same;
 use crate::work::limits::Need;
 use crate::work::{Pace, ZONE, is_settled};
-use tenure_core::config::Reach;
+use tenure_core::config::PermittedLocks;
 use tenure_core::machine::Machine;
 use tenure_core::query::{self, ItemState, ItemView, LimitQuery};
 
@@ -53,7 +53,7 @@ impl Ledger {
 
     /// Checks that the limits count the permits of the grants and offers, and no others.
     fn check_use(&self, machine: &Machine) -> Checked {
-        let page = query::limits(machine, ZONE, &LimitQuery::default(), &Reach::ALL);
+        let page = query::limits(machine, ZONE, &LimitQuery::default(), &PermittedLocks::ALL);
         let rows = page.expect("a list").rows;
         let shown = rows.iter().map(|row| (&*row.name, row.max, row.used));
         let mut shown: Vec<_> = shown.collect();
@@ -84,7 +84,7 @@ impl Ledger {
             if has_moved && !lacks.is_empty() && !claim.lacked.is_empty() {
                 cases.push("a claim waits for another lock than at first");
             }
-            let Wish::Item(worker) = &claim.wish else {
+            let ClaimTarget::Item(worker) = &claim.wish else {
                 continue;
             };
             let channels = ready.iter().map(|item| &item.channel);

@@ -2,12 +2,12 @@
 
 use super::Check;
 use super::checks::{ClusterFindings, QUORUM_ONLY, judge};
-use crate::args::{DEFAULT_ENDPOINTS, Service};
+use crate::args::{DEFAULT_ENDPOINTS, ServiceArgs};
 use crate::connect::cluster_status::ClusterState;
 use crate::connect::credentials;
-use crate::connect::http::{self, Ask};
+use crate::connect::http::{self, HttpRequest};
 use crate::connect::probe::{self, EndpointAnswer};
-use crate::connect::saved_login::Login;
+use crate::connect::saved_login::SavedLogin;
 use crate::output::exit::{Code, Exit};
 use serde::Deserialize;
 use serde_json::Value;
@@ -103,7 +103,7 @@ pub(super) struct ReportedApiKey {
     pub(super) ends_soon: bool,
 }
 
-pub(super) async fn checks(service: &Service) -> Vec<Check> {
+pub(super) async fn checks(service: &ServiceArgs) -> Vec<Check> {
     let answers = probe::ask_each(&service.endpoints()).await;
     // The first answer decides which cluster is checked.
     let first = answers
@@ -127,10 +127,10 @@ pub(super) async fn checks(service: &Service) -> Vec<Check> {
 
 /// How to get rid of a wrong endpoint. That depends on where it comes from. `working` is an endpoint
 /// that answers.
-fn how_to_remove(service: &Service, working: &str) -> String {
+fn how_to_remove(service: &ServiceArgs, working: &str) -> String {
     let endpoints = service.endpoints();
     let is_given = endpoints != credentials::endpoints(&[]);
-    let is_saved = matches!(Login::saved(), Ok(Some(login)) if login.endpoints == endpoints);
+    let is_saved = matches!(SavedLogin::saved(), Ok(Some(login)) if login.endpoints == endpoints);
     if !is_given && credentials::is_root() {
         "this address comes from the server that --root names: name a member that runs".to_owned()
     } else if !is_given && is_saved {
@@ -167,7 +167,7 @@ async fn without_keys(servers: &ClusterState) -> Vec<Check> {
         .filter(|server| is_loopback(&server.http))
     {
         // Only servers with TLS have a certificate.
-        let ask = Ask::get("/ca.crt");
+        let ask = HttpRequest::get("/ca.crt");
         match clock::timeout(PATIENCE, text_at(credentials::dialer(), &server.http, &ask)).await {
             Some(Ok((200, _))) => does_any_require = true,
             Some(Ok((404, _))) => open.push(server.id),
@@ -243,7 +243,7 @@ fn silent(one: &EndpointAnswer) -> Option<Check> {
 }
 
 async fn ask(
-    service: &Service,
+    service: &ServiceArgs,
     cluster: Option<ClusterId>,
     own: &[String],
     balancer: &[String],
@@ -310,7 +310,7 @@ async fn moved(servers: &ClusterState, config: &ReportedConfig) -> Vec<(u64, Str
 
 /// The endpoints without an answer, unless the check of their server has reported that.
 async fn unreachable(
-    service: &Service,
+    service: &ServiceArgs,
     answers: &[EndpointAnswer],
     known: &Servers,
     servers: &ClusterState,

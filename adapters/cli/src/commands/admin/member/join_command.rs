@@ -6,7 +6,7 @@ use tenure_core::base::values::{Address, Invitation};
 use tenure_server::console::shell_quote;
 
 /// A command for the new machine, with placeholders.
-pub(super) struct JoinLine {
+pub(super) struct JoinCommand {
     pub(super) command: String,
     /// What the operator writes in place of the placeholders.
     pub(super) placeholders: &'static str,
@@ -17,7 +17,7 @@ pub(super) fn secure_invitation(secret: &str) -> Option<Invitation> {
     Invitation::parse(secret).filter(|it| credentials::is_authority(it.authority()))
 }
 
-impl JoinLine {
+impl JoinCommand {
     /// The command that joins a server to the members with these HTTP addresses. `location` may be
     /// empty.
     pub(super) fn new(secret: &str, addresses: &[&str], location: &str) -> Self {

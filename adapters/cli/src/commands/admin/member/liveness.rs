@@ -3,7 +3,7 @@
 //! A server may vote although its addresses for clients do not answer, as behind a firewall.
 
 use crate::connect::credentials;
-use crate::connect::http::Ask;
+use crate::connect::http::HttpRequest;
 use crate::output::exit::{Code, Exit};
 use std::time::Duration;
 use tenure_rt::{clock, spawn};
@@ -49,9 +49,9 @@ async fn shortest_silence(id: u64, addresses: &[String]) -> Result<Duration, Exi
 
 async fn metrics(http: String) -> Option<String> {
     let api_key = credentials::api_key();
-    let ask = Ask {
+    let ask = HttpRequest {
         api_key: api_key.as_deref(),
-        ..Ask::get("/metrics")
+        ..HttpRequest::get("/metrics")
     };
     let answer = clock::timeout(PATIENCE, text_at(credentials::dialer(), &http, &ask)).await;
     let (status, text) = answer?.ok()?;

@@ -1,9 +1,9 @@
 //! `member replace ID`: gives the role and the location of a server to a new one.
 
-use super::join_command::JoinLine;
+use super::join_command::JoinCommand;
 use super::liveness::is_connected;
 use super::{add, remove};
-use crate::args::Edit;
+use crate::args::ConfigEditArgs;
 use crate::commands::admin::config::{ask, pairs};
 use crate::connect::cluster_status::ClusterState;
 use crate::connect::http;
@@ -12,7 +12,7 @@ use crate::output::json::text;
 use crate::output::print::{self, list};
 use serde_json::Value;
 
-pub(super) async fn replace(id: u64, edit: &Edit) -> Result<(), Exit> {
+pub(super) async fn replace(id: u64, edit: &ConfigEditArgs) -> Result<(), Exit> {
     let form = pairs(&edit.settings)?;
     let listed = http::get(&edit.service, "/v1/members").await?;
     let members = list(&listed["members"]);
@@ -27,7 +27,7 @@ async fn by_addresses<'a>(
     id: u64,
     members: &'a [Value],
     mut form: Vec<(&'a str, &'a str)>,
-    edit: &Edit,
+    edit: &ConfigEditArgs,
 ) -> Result<(), Exit> {
     let path = format!("/v1/members/{id}:replace");
     let Some(old) = find(members, id) else {
@@ -55,7 +55,7 @@ async fn by_addresses<'a>(
 }
 
 /// Removes server `id`, which must be down, and prints the command that starts its successor.
-async fn by_invitation(id: u64, members: &[Value], edit: &Edit) -> Result<(), Exit> {
+async fn by_invitation(id: u64, members: &[Value], edit: &ConfigEditArgs) -> Result<(), Exit> {
     let service = &edit.service;
     let old =
         find(members, id).ok_or_else(|| Exit::refused(no_server(id, "`tenure member invite`")))?;
@@ -81,7 +81,7 @@ async fn by_invitation(id: u64, members: &[Value], edit: &Edit) -> Result<(), Ex
     let is_up = |member: &&Value| member["id"].as_u64().is_some_and(|id| servers.is_up(id));
     let stay = members.iter().filter(is_up).map(|it| text(&it["http"]));
     let location = text(&old["location"]);
-    let line = JoinLine::new(secret, &stay.collect::<Vec<_>>(), location);
+    let line = JoinCommand::new(secret, &stay.collect::<Vec<_>>(), location);
     print::line(line.command)?;
     let in_file = match location.is_empty() {
         true => "",

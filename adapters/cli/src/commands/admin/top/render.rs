@@ -4,7 +4,7 @@ use crate::commands::paged_list::ListRow;
 use crate::connect::cluster_status::{ClusterState, ReportedStatus};
 use crate::output::exit::Exit;
 use crate::output::print::{age, joined, list, lock_word, text, word};
-use crate::output::table::{TablePrinter, Tone, cut, paint};
+use crate::output::table::{TablePrinter, TextColor, cut, paint};
 use serde_json::Value;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -17,7 +17,7 @@ const BLOCKERS_SHOWN: usize = 3;
 
 /// The order of the locks. The servers always choose the locks with the longest queues.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub(super) enum Sort {
+pub(super) enum LockSortOrder {
     /// By the number of waiting clients.
     #[default]
     Waiting,
@@ -103,15 +103,15 @@ impl LockRow {
 
 /// The last known state, and how to show it.
 #[derive(Default)]
-pub(super) struct Picture {
+pub(super) struct TopView {
     before: Option<ClusterSample>,
     now: Option<ClusterSample>,
     /// Why there is no newer state.
     pub(super) problem: Option<Exit>,
-    pub(super) sort: Sort,
+    pub(super) sort: LockSortOrder,
 }
 
-impl Picture {
+impl TopView {
     pub(super) fn take(&mut self, seen: Result<ClusterSample, Exit>) {
         match seen {
             Ok(seen) => {
@@ -131,7 +131,7 @@ impl Picture {
         };
         let mut lines = Vec::new();
         if let Some(problem) = &self.problem {
-            lines.push(fit(&format!("not up to date: {problem}"), Tone::Bad));
+            lines.push(fit(&format!("not up to date: {problem}"), TextColor::Bad));
         }
         let Some(seen) = &self.now else {
             lines.truncate(count);
@@ -139,19 +139,19 @@ impl Picture {
         };
         if let Some(servers) = &seen.servers {
             let (second, tone) = match troubles(servers) {
-                none if none.is_empty() => (disks(servers), Tone::Good),
-                troubles => (troubles, Tone::Bad),
+                none if none.is_empty() => (disks(servers), TextColor::Good),
+                troubles => (troubles, TextColor::Bad),
             };
             lines.push(fit(&self.cluster(servers, seen), tone));
-            lines.push(fit(&second, Tone::Plain));
+            lines.push(fit(&second, TextColor::Plain));
         } else {
             let hint = "the servers are not shown: that needs the permission `read *` in all zones";
-            lines.push(fit(hint, Tone::Plain));
+            lines.push(fit(hint, TextColor::Plain));
         }
         // All servers report the same numbers, except those that are behind.
         let servers = seen.servers.as_ref();
         let waiting = servers.map_or(0, |servers| servers.most(|status| status.tickets));
-        lines.push(fit(&blockers(&seen.locks, waiting), Tone::Plain));
+        lines.push(fit(&blockers(&seen.locks, waiting), TextColor::Plain));
         lines.push(String::new());
         // Most of the lines are for locks.
         let queues = seen.queues.iter().take(count / 5).map(QueueView::cells);
@@ -165,9 +165,9 @@ impl Picture {
         let room = count.saturating_sub(lines.len() + 1);
         let mut locks: Vec<_> = seen.locks.iter().collect();
         match self.sort {
-            Sort::Waiting => {} // as the server has them
-            Sort::Longest => locks.sort_by_key(|lock| Reverse(lock.longest_ms)),
-            Sort::Held => locks.sort_by_key(|lock| Reverse(lock.held_ms)),
+            LockSortOrder::Waiting => {} // as the server has them
+            LockSortOrder::Longest => locks.sort_by_key(|lock| Reverse(lock.longest_ms)),
+            LockSortOrder::Held => locks.sort_by_key(|lock| Reverse(lock.held_ms)),
         }
         let rows: Vec<_> = locks.into_iter().take(room).map(LockRow::row).collect();
         lines.extend(table.rows(&rows));
@@ -180,11 +180,11 @@ impl Picture {
             true => format!("[{name}]"),
             false => format!(" {name} "),
         };
-        let waiting = key(Sort::Waiting, "w: most waiting");
-        let longest = key(Sort::Longest, "l: longest wait");
-        let held = key(Sort::Held, "h: held longest");
+        let waiting = key(LockSortOrder::Waiting, "w: most waiting");
+        let longest = key(LockSortOrder::Longest, "l: longest wait");
+        let held = key(LockSortOrder::Held, "h: held longest");
         let keys = format!("{waiting} {longest} {held}  q: quit");
-        paint(&cut(&keys, width.into()), Tone::Head)
+        paint(&cut(&keys, width.into()), TextColor::Head)
     }
 
     /// The leader, the number of running servers, and the load.

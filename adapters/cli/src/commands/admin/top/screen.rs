@@ -1,6 +1,6 @@
 //! The full-screen mode of the terminal.
 
-use super::render::Sort;
+use super::render::LockSortOrder;
 use crossterm::cursor::{Hide, MoveTo, Show};
 use crossterm::event::{self, KeyCode, KeyEvent, KeyEventKind, KeyModifiers};
 use crossterm::style::Print;
@@ -15,7 +15,7 @@ const KEYS_MAX: usize = 16;
 
 /// An action of the user.
 pub(super) enum UserAction {
-    Sort(Sort),
+    Sort(LockSortOrder),
     /// Another key, or a new size: draw again.
     Drawn,
     Quit,
@@ -95,9 +95,9 @@ fn meant_by(key: KeyEvent) -> UserAction {
     match key.code {
         KeyCode::Char('c') if key.modifiers.contains(KeyModifiers::CONTROL) => UserAction::Quit,
         KeyCode::Char('q') | KeyCode::Esc => UserAction::Quit,
-        KeyCode::Char('w') => UserAction::Sort(Sort::Waiting),
-        KeyCode::Char('l') => UserAction::Sort(Sort::Longest),
-        KeyCode::Char('h') => UserAction::Sort(Sort::Held),
+        KeyCode::Char('w') => UserAction::Sort(LockSortOrder::Waiting),
+        KeyCode::Char('l') => UserAction::Sort(LockSortOrder::Longest),
+        KeyCode::Char('h') => UserAction::Sort(LockSortOrder::Held),
         _ => UserAction::Drawn,
     }
 }

@@ -7,7 +7,7 @@ use crate::args::AcquireArgs;
 use crate::connect::http;
 use crate::output::exit::{Code, Exit};
 use crate::output::json::text;
-use crate::output::print::{self, Output};
+use crate::output::print::{self, OutputFormat};
 use serde_json::{Value, json};
 use tenure_core::base::ids::ZoneId;
 use tenure_core::config::{Enforcement, Right, Rights, Rule, UserQuota, Verb};
@@ -55,13 +55,13 @@ pub(crate) async fn explain(user: &str, asked: &AcquireArgs) -> Result<(), Exit>
         ),
     };
     match asked.view.output {
-        Output::Json => {
+        OutputFormat::Json => {
             let would = if is_refused { "fail" } else { "allow" };
             let code = is_refused.then_some(codes::FORBIDDEN.name);
             print::line(json!({ "would": would, "code": code, "detail": detail }))?;
         }
-        Output::Table if is_refused => {}
-        Output::Table => print::line(&detail)?,
+        OutputFormat::Table if is_refused => {}
+        OutputFormat::Table => print::line(&detail)?,
     }
     if is_refused {
         let why = format!("it would be refused: {detail}");

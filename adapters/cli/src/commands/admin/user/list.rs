@@ -3,7 +3,7 @@
 use crate::args::ViewArgs;
 use crate::connect::{credentials, http};
 use crate::output::exit::Exit;
-use crate::output::print::{self, Output, age, joined, list, word};
+use crate::output::print::{self, OutputFormat, age, joined, list, word};
 use crate::output::table::TablePrinter;
 use serde_json::Value;
 use tenure_client::Key;
@@ -11,7 +11,7 @@ use tenure_core::base::values::has_invisible;
 
 pub(crate) async fn whoami(view: &ViewArgs) -> Result<(), Exit> {
     let me = http::get(&view.service, "/v1/me").await?;
-    if view.output == Output::Json {
+    if view.output == OutputFormat::Json {
         return print::line(me);
     }
     let name = match word(&me["user"]) {

@@ -1,8 +1,8 @@
 //! All that a file says counts, or the file is refused.
 
-use super::{Company, Pair};
+use super::{CompanyCa, Pair};
 use crate::clock;
-use crate::tls::{Given, GivenError, pem};
+use crate::tls::{CertError, OperatorCerts, pem};
 use rcgen::{
     CertificateParams, CustomExtension, DistinguishedName, DnType, DnValue, Issuer, KeyPair,
     date_time_ymd,
@@ -12,7 +12,7 @@ const REVOKED: &str = "the certificate of web is revoked";
 
 /// The name of a client that sends `others` after its certificate, or why it is refused.
 fn name([authorities, lists]: [&[&str]; 2], client: &Pair, others: &[&str]) -> String {
-    let given = Given::default();
+    let given = OperatorCerts::default();
     let believed = given.believe(authorities.concat().as_bytes(), lists.concat().as_bytes());
     believed.expect("the files are valid");
     let chain = client.certificate.pem() + &others.concat();
@@ -24,7 +24,7 @@ fn name([authorities, lists]: [&[&str]; 2], client: &Pair, others: &[&str]) -> S
 
 #[test]
 fn the_user_is_the_common_name_whatever_other_attributes_contain() {
-    let ours = Company::new("ours");
+    let ours = CompanyCa::new("ours");
     let unit = "\x06\x03\x55\x04\x03\x0c\x05admin";
     let with = |common_name: Option<&str>| {
         let client = ours.sign(|params| {
@@ -41,7 +41,7 @@ fn the_user_is_the_common_name_whatever_other_attributes_contain() {
 
 #[test]
 fn a_common_name_is_read_in_its_own_encoding() {
-    let ours = Company::new("ours");
+    let ours = CompanyCa::new("ours");
     // The bytes of the second name spell "deploy".
     for text in ["alice", "\u{6465}\u{706c}\u{6f79}"] {
         let wide = DnValue::BmpString(text.try_into().expect("it is in the basic plane"));
@@ -52,9 +52,9 @@ fn a_common_name_is_read_in_its_own_encoding() {
 
 #[test]
 fn a_revoked_authority_proves_nothing_wherever_its_certificate_is() {
-    let top = Company::new("top");
-    let middle = Company::below("middle", Some(&top));
-    let low = Company::below("low", Some(&middle));
+    let top = CompanyCa::new("top");
+    let middle = CompanyCa::below("middle", Some(&top));
+    let low = CompanyCa::below("low", Some(&middle));
     let (web, chain) = (low.sign(|_| {}), [low.pem.as_str(), &middle.pem]);
     let bundles: [&[&str]; 4] = [
         &[&top.pem],
@@ -75,9 +75,9 @@ fn a_revoked_authority_proves_nothing_wherever_its_certificate_is() {
 /// SHA-1.
 #[test]
 fn an_authority_is_revoked_also_if_its_signature_cannot_be_verified() {
-    let top = Company::new("top");
-    let middle = Company::below("middle", Some(&Company::new("top")));
-    let low = Company::below("low", Some(&Company::new("middle")));
+    let top = CompanyCa::new("top");
+    let middle = CompanyCa::below("middle", Some(&CompanyCa::new("top")));
+    let low = CompanyCa::below("low", Some(&CompanyCa::new("middle")));
     let bundle: &[&str] = &[&top.pem, &middle.pem, &low.pem];
     for issuer in [&middle, &low] {
         let web = issuer.sign(|_| {});
@@ -88,7 +88,7 @@ fn an_authority_is_revoked_also_if_its_signature_cannot_be_verified() {
 
 #[test]
 fn each_list_counts_for_the_key_that_signed_it() {
-    let (old, new) = (Company::new("ours"), Company::new("ours"));
+    let (old, new) = (CompanyCa::new("ours"), CompanyCa::new("ours"));
     let (revoking, other) = (old.revoked(), old.list_of(8));
     let (of_old, of_new) = (old.sign(|_| {}), new.sign(|_| {}));
     let both: &[&str] = &[&new.pem, &old.pem];
@@ -108,12 +108,12 @@ fn each_list_counts_for_the_key_that_signed_it() {
 }
 
 /// The same authority, with its name as a `PrintableString`.
-fn encoded_otherwise(company: &Company, name: &str) -> Company {
+fn encoded_otherwise(company: &CompanyCa, name: &str) -> CompanyCa {
     let key = KeyPair::from_pem(&company.issuer.key().serialize_pem()).expect("it is a key");
     let name = DnValue::PrintableString(name.try_into().expect("it is printable"));
     let mut params = CertificateParams::default();
     params.distinguished_name.push(DnType::CommonName, name);
-    Company {
+    CompanyCa {
         issuer: Issuer::new(params, key),
         pem: company.pem.clone(),
     }
@@ -121,8 +121,8 @@ fn encoded_otherwise(company: &Company, name: &str) -> Company {
 
 #[test]
 fn a_list_counts_however_it_encodes_the_name_of_its_issuer() {
-    let top = Company::new("top");
-    let middle = Company::below("middle", Some(&top));
+    let top = CompanyCa::new("top");
+    let middle = CompanyCa::below("middle", Some(&top));
     let (web, chain) = (middle.sign(|_| {}), [middle.pem.as_str()]);
     let bundles: [&[&str]; 2] = [&[&top.pem], &[&top.pem, &middle.pem]];
     for bundle in bundles {
@@ -130,14 +130,14 @@ fn a_list_counts_however_it_encodes_the_name_of_its_issuer() {
             let list = encoded_otherwise(company, its_name).revoked();
             assert_eq!(name([bundle, &[&list]], &web, &chain), REVOKED);
         }
-        let foreign = Company::new("other").revoked();
+        let foreign = CompanyCa::new("other").revoked();
         assert_eq!(name([bundle, &[&foreign]], &web, &chain), "web");
     }
 }
 
 #[test]
 fn no_block_of_a_file_is_skipped() {
-    let (first, second) = (Company::new("first"), Company::new("second"));
+    let (first, second) = (CompanyCa::new("first"), CompanyCa::new("second"));
     let clients = [first.sign(|_| {}), second.sign(|_| {})];
     let joins: [fn(&str, &str) -> String; 4] = [
         |one, other| format!("\u{feff}{one}\u{feff}{other}"),
@@ -152,7 +152,7 @@ fn no_block_of_a_file_is_skipped() {
             assert_eq!(name([&[&authorities], &[]], client, &[]), "web");
             assert_eq!(name([&[&authorities], &[&lists]], client, &[]), REVOKED);
         }
-        let (given, own) = (Given::default(), &clients[0]);
+        let (given, own) = (OperatorCerts::default(), &clients[0]);
         let chain = join(&own.certificate.pem(), &first.pem);
         let key = join(&own.key.serialize_pem(), "");
         given
@@ -171,10 +171,10 @@ fn no_block_of_a_file_is_skipped() {
         },
     ];
     let believe = |authorities: &str, lists: &str| {
-        Given::default().believe(authorities.as_bytes(), lists.as_bytes())
+        OperatorCerts::default().believe(authorities.as_bytes(), lists.as_bytes())
     };
     for damage in damages {
-        let damaged = Err(GivenError::DamagedBlock);
+        let damaged = Err(CertError::DamagedBlock);
         assert_eq!(believe(&(damage(&second.pem) + &first.pem), ""), damaged);
         assert_eq!(
             believe(&first.pem, &(first.revoked() + &damage(&second.revoked()))),
@@ -182,12 +182,12 @@ fn no_block_of_a_file_is_skipped() {
         );
     }
     let mixed = believe(&first.pem, &(first.revoked() + &second.pem));
-    assert_eq!(mixed, Err(GivenError::CertificateAmongLists));
+    assert_eq!(mixed, Err(CertError::CertificateAmongLists));
 }
 
 #[test]
 fn a_certificate_that_cannot_be_used_is_refused_with_the_reason() {
-    let ours = Company::new("ours");
+    let ours = CompanyCa::new("ours");
     let odd = ours.sign(|params| {
         let mut policies = CustomExtension::from_oid_content(&[2, 5, 29, 32], vec![0x30, 0]);
         policies.set_criticality(true);
@@ -196,7 +196,7 @@ fn a_certificate_that_cannot_be_used_is_refused_with_the_reason() {
     let reason = "has an unsupported critical extension";
     assert!(name([&[&ours.pem], &[]], &odd, &[]).contains(reason));
     let (certificate, key) = (odd.certificate.pem(), odd.key.serialize_pem());
-    let served = Given::default().serve(certificate.as_bytes(), key.as_bytes());
+    let served = OperatorCerts::default().serve(certificate.as_bytes(), key.as_bytes());
     assert!(served.expect_err("it is odd").to_string().contains(reason));
 }
 
@@ -220,9 +220,9 @@ BWsbSidwG6v+YdrRlAf30u/Ffepz3yTkhsAEqpW0rB7DMBoJ
 
 #[test]
 fn only_an_authority_may_be_of_version_1() {
-    let (given, certificate) = (Given::default(), CERTIFICATE_1.as_bytes());
+    let (given, certificate) = (OperatorCerts::default(), CERTIFICATE_1.as_bytes());
     given.believe(certificate, b"").expect("it is an authority");
-    let why = |result: Result<(), GivenError>| result.expect_err("it is too old").to_string();
+    let why = |result: Result<(), CertError>| result.expect_err("it is too old").to_string();
     let list = why(given.believe(certificate, LIST_1.as_bytes()));
     assert!(
         list.starts_with("revocation list 1 has version 1"),
@@ -234,7 +234,7 @@ fn only_an_authority_may_be_of_version_1() {
 
 #[test]
 fn a_chain_ends_with_its_earliest_certificate() {
-    let (ours, end) = (Company::new("ours"), date_time_ymd(2020, 1, 1));
+    let (ours, end) = (CompanyCa::new("ours"), date_time_ymd(2020, 1, 1));
     let (own, ended) = (
         ours.sign(|_| {}),
         ours.sign(|params| params.not_after = end),
@@ -243,7 +243,7 @@ fn a_chain_ends_with_its_earliest_certificate() {
         own.certificate.pem() + &ended.certificate.pem(),
         own.key.serialize_pem(),
     );
-    let given = Given::default();
+    let given = OperatorCerts::default();
     given
         .serve(chain.as_bytes(), key.as_bytes())
         .expect("they match");

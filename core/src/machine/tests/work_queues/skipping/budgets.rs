@@ -75,7 +75,7 @@ impl Run {
     /// Applies a command and all that it causes. Offers are confirmed in the order of arrival.
     fn step(&mut self, number: usize) -> Operation {
         let operation = self.draw();
-        let (answer, mut events) = self.world.decide(Client::None, &operation);
+        let (answer, mut events) = self.world.decide(RetryIdentity::None, &operation);
         self.note(number, answer);
         if number.is_multiple_of(16) {
             self.world.restart();

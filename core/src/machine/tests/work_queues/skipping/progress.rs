@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::base::limits::ENTRY_COST_MAX;
-use crate::protocol::log_codec::{self, Notice};
+use crate::protocol::log_codec::{self, LevelNotice};
 
 #[test]
 fn a_worker_that_waited_before_the_rise_of_the_level_gets_the_next_permit() {
@@ -10,11 +10,11 @@ fn a_worker_that_waited_before_the_rise_of_the_level_gets_the_next_permit() {
     world.limit("per-tenant", "tenant", 1);
     let holder = world.get(&job(r#"tenant="a""#, 0));
     world.run(&push_to(r#"tenant="a""#, 0));
-    let (worker, _) = world.queued(Client::None, wait(""));
+    let (worker, _) = world.queued(RetryIdentity::None, wait(""));
     let level = Level::SENDER_TIME.get();
     world.entry(
         EntryKind::Batch,
-        &[log_codec::encode_notice(Notice::Rise { level })],
+        &[log_codec::encode_notice(LevelNotice::Rise { level })],
     );
     assert_eq!(offers(&world.run(&give_back(&holder))), [worker]);
 }
@@ -23,16 +23,17 @@ fn a_worker_that_waited_before_the_rise_of_the_level_gets_the_next_permit() {
 fn a_worker_gets_the_permit_after_a_claim_beside_many_open_groups() {
     let mut world = World::new();
     world.limit("per-tenant", "tenant", 1);
-    world.queued(Client::None, wait("idle=any"));
+    world.queued(RetryIdentity::None, wait("idle=any"));
     let tenants = (0..=8).map(|n| format!("tenant={n}u32"));
     let holders: Vec<_> = tenants.map(|it| world.get(&job(&it, 0))).collect();
-    let (ticket, _) = world.queued(Client::None, job("tenant=8u32", 60_000));
-    let (worker, _) = world.queued(Client::None, wait("tenant=8u32"));
+    let (ticket, _) = world.queued(RetryIdentity::None, job("tenant=8u32", 60_000));
+    let (worker, _) = world.queued(RetryIdentity::None, wait("tenant=8u32"));
     world.load((0..=8).map(|n| push_to(&format!("tenant={n}u32"), 0)));
     for holder in &holders {
         world.run(&give_back(holder));
     }
-    let (Answer::Granted(claim), _) = world.told(Client::None, Operation::Confirm { ticket })
+    let (Answer::Granted(claim), _) =
+        world.told(RetryIdentity::None, Operation::Confirm { ticket })
     else {
         panic!("the claim has an offer");
     };
@@ -45,7 +46,7 @@ fn a_worker_gets_an_item_that_came_while_groups_were_dissolved() {
     world.limit("per-tenant", "tenant", 1);
     let holder = world.get(&job(r#"tenant="a""#, 0));
     world.get(&job(r#"tenant="big""#, 0));
-    let (worker, _) = world.queued(Client::None, wait(r#"tenant="a""#));
+    let (worker, _) = world.queued(RetryIdentity::None, wait(r#"tenant="a""#));
     for n in 0..20 {
         world.run(&push_to(&format!(r#"n={n}u32, tenant="big""#), 0));
     }
@@ -63,11 +64,14 @@ fn a_worker_gets_an_item_that_came_while_groups_were_dissolved() {
 fn an_early_and_a_late_worker_do_not_undo_each_others_searches() {
     let mut world = slow_world();
     world.limit("per-tenant", "tenant", 2);
-    world.queued(Client::None, wait("idle=any"));
+    world.queued(RetryIdentity::None, wait("idle=any"));
     for n in 0..12 {
         let text = format!("tenant={n}u32");
         world.get(&job(&text, 0));
-        let both = Acquire::of(Parts::one(pairs(&text).limited(2).unwrap(), Shared), LEASE);
+        let both = Acquire::of(
+            LockSet::one(pairs(&text).limited(2).unwrap(), Shared),
+            LEASE,
+        );
         let wait_ms = 60_000;
         world.run(&Operation::Acquire(Acquire { wait_ms, ..both }));
         world.run(&push_to(&text, 0));
@@ -124,7 +128,7 @@ fn pushes_that_long_selectors_make_costly_fill_an_entry_soon_and_none_is_put_off
     world.audits = false;
     let cost = |world: &mut World| {
         let push = push_to(r#"host="down", n=0u32"#, 0);
-        let command = world.encode(Validity::ALWAYS, Client::None, push);
+        let command = world.encode(Validity::ALWAYS, RetryIdentity::None, push);
         world.machine.lane_and_cost(&command).1
     };
     for n in 0..100 {

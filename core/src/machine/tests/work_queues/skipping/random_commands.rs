@@ -2,10 +2,10 @@
 
 use super::*;
 use crate::config::{Change, Right, Rule, UserQuota, Verb};
-use crate::machine::tests::snapshots::Written;
+use crate::machine::tests::snapshots::WrittenSnapshot;
 use crate::protocol::command;
 use crate::protocol::key::locks_named;
-use crate::protocol::log_codec::{self, Notice};
+use crate::protocol::log_codec::{self, LevelNotice};
 use alloc::collections::{BTreeMap, BTreeSet};
 use proptest::prelude::proptest;
 
@@ -47,24 +47,24 @@ impl Run {
         ticket
     }
 
-    fn claim(&mut self, text: &str) -> (Client, Operation) {
+    fn claim(&mut self, text: &str) -> (RetryIdentity, Operation) {
         let wait_ms = [0, 20, 300, HOUR_MS, HOUR_MS][self.index_below(5)];
         let (host, n) = (self.below(5), 1 + u32::from(self.below(5) / 4));
         let selector = format!("host={host}u8");
         let selector = if host == 4 { "" } else { &selector };
         let mut acquire = match self.below(2) {
             0 => worker(selector, ChannelOrder::ALL[self.index_below(4)], 0),
-            _ => Acquire::of(Parts::one(pairs(text).limited(n).unwrap(), Shared), LEASE),
+            _ => Acquire::of(LockSet::one(pairs(text).limited(n).unwrap(), Shared), LEASE),
         };
         (acquire.wait_ms, acquire.priority) = (wait_ms, self.below(10) / 9);
         self.sent += 1;
         let client = match self.below(3) {
             0 if self.world.zone == 0 => {
-                acquire.life = Life::Session;
+                acquire.life = Lifetime::Session;
                 numbered(self.session, self.sent, self.sent - 1)
             }
             1 => key(self.sent.into()),
-            _ => Client::None,
+            _ => RetryIdentity::None,
         };
         if client.session().is_none() && self.below(3) == 0 {
             self.world.principal = "ann";
@@ -91,7 +91,7 @@ impl Run {
         Operation::Configure(command::Configure { expect, by, change })
     }
 
-    fn draw(&mut self) -> (Client, Operation) {
+    fn draw(&mut self) -> (RetryIdentity, Operation) {
         (self.world.zone, self.world.principal) = (u32::from(self.below(8) / 7), "");
         let (host, site, tenant) = (self.below(3), self.below(2), self.below(12));
         let text = format!("host={host}u8, site={site}u8, tenant={tenant}u8");
@@ -136,7 +136,7 @@ impl Run {
                 }
             }
         };
-        (Client::None, operation)
+        (RetryIdentity::None, operation)
     }
 
     fn note(&mut self, event: Event) {
@@ -169,7 +169,7 @@ impl Run {
         }
     }
 
-    fn encode(&mut self, (client, operation): (Client, Operation)) -> Bytes {
+    fn encode(&mut self, (client, operation): (RetryIdentity, Operation)) -> Bytes {
         self.zones.insert(self.world.seq + 1, self.world.zone);
         self.world.encode(Validity::ALWAYS, client, operation)
     }
@@ -188,7 +188,7 @@ impl Run {
         for ticket in core::mem::take(&mut self.offered) {
             if let (Some(zone), 1..) = (self.waiting.get(&ticket).copied(), self.below(12)) {
                 (self.world.zone, self.world.principal) = (zone, "");
-                commands.push(self.encode((Client::None, Operation::Confirm { ticket })));
+                commands.push(self.encode((RetryIdentity::None, Operation::Confirm { ticket })));
             }
         }
         for _ in 0..self.below(7) {
@@ -205,7 +205,9 @@ impl Run {
 
     fn copy(&mut self) {
         let limits = self.world.machine.limits;
-        self.twin = Written::of(&mut self.twin).restored(limits, 7).unwrap();
+        self.twin = WrittenSnapshot::of(&mut self.twin)
+            .restored(limits, 7)
+            .unwrap();
     }
 
     fn finish_work(&mut self, gap_ms: u64) {
@@ -230,7 +232,9 @@ fn run(seed: u32) {
     world.limit("per-tenant", "tenant", 1);
     let session = world.session(HOUR_MS, "s");
     let limits = world.machine.limits;
-    let twin = Written::of(&mut world.machine).restored(limits, 7).unwrap();
+    let twin = WrittenSnapshot::of(&mut world.machine)
+        .restored(limits, 7)
+        .unwrap();
     let mut run = Run {
         world,
         twin,
@@ -252,7 +256,7 @@ fn run(seed: u32) {
         run.step();
         if number == 100 {
             let level = Level::SENDER_TIME.get();
-            run.apply(&[log_codec::encode_notice(Notice::Rise { level })]);
+            run.apply(&[log_codec::encode_notice(LevelNotice::Rise { level })]);
         }
         if number % 30 == 0 {
             run.world.audits = false;

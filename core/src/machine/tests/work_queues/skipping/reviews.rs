@@ -47,7 +47,7 @@ fn longest_entries(claims: usize, tenants: usize) -> Vec<u64> {
     ];
     let mut offered = 0;
     let longest = changes.map(|change| {
-        let (mut longest, mut commands) = (0, Vec::from([(Client::None, change)]));
+        let (mut longest, mut commands) = (0, Vec::from([(RetryIdentity::None, change)]));
         while !commands.is_empty() || world.has_work() {
             let before = world.machine.visits();
             offered += offers(&world.batch(&core::mem::take(&mut commands))).len();
@@ -74,7 +74,7 @@ fn with_waiting_claims() -> (World, [TicketId; 2]) {
     world.limit("per-tenant", "tenant", 1);
     world.load((0..40).map(|n| job(&format!("tenant={}u8", n / 2), HOUR_MS)));
     world.get(&job(r#"tenant="z""#, 0));
-    let last = [(); 2].map(|()| world.queued(Client::None, job(BOBS, HOUR_MS)).0);
+    let last = [(); 2].map(|()| world.queued(RetryIdentity::None, job(BOBS, HOUR_MS)).0);
     (world, last)
 }
 
@@ -87,12 +87,12 @@ fn no_claim_worker_or_change_overtakes_an_unfinished_review() {
         for later in [job(BOBS, 0), take()] {
             let (mut world, last) = with_waiting_claims();
             world.run(&push_to(BOBS, 0));
-            assert_eq!(offers(&world.told(Client::None, bobs(max)).1), []);
+            assert_eq!(offers(&world.told(RetryIdentity::None, bobs(max)).1), []);
             world.restart();
-            assert_eq!(world.told(Client::None, bobs(0)).0, OUTDATED);
-            let other = world.told(Client::None, job("other=1u8", 0)).0;
+            assert_eq!(world.told(RetryIdentity::None, bobs(0)).0, OUTDATED);
+            let other = world.told(RetryIdentity::None, job("other=1u8", 0)).0;
             assert!(matches!(other, Answer::Granted(_)) && world.has_work());
-            let (answer, mut events) = world.decide(Client::None, &later);
+            let (answer, mut events) = world.decide(RetryIdentity::None, &later);
             events.extend(world.finish_work());
             assert_eq!(offers(&events), last, "{later:?}");
             let is_served = matches!(answer, Answer::Granted(_));

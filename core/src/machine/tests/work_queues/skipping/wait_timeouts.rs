@@ -23,7 +23,7 @@ fn searching(expiry_batch: usize, workers: u128) -> (World, Vec<TicketId>) {
     for n in 0..2 {
         world.run(&push_to(&format!(r#"host="up", tenant={n}u8"#), 0));
     }
-    world.ask(Client::None, set("per-tenant", "tenant", Some(1)));
+    world.ask(RetryIdentity::None, set("per-tenant", "tenant", Some(1)));
     assert!(world.has_work());
     (world, tickets)
 }
@@ -38,7 +38,11 @@ fn workers_whose_wait_ends_during_their_search_get_what_it_finds() {
         for _ in 0..200 {
             events.extend(world.pass(gap_ms));
             while let Some(&ticket) = offers(&events).get(confirmed) {
-                events.extend(world.told(Client::None, Operation::Confirm { ticket }).1);
+                events.extend(
+                    world
+                        .told(RetryIdentity::None, Operation::Confirm { ticket })
+                        .1,
+                );
                 confirmed += 1;
             }
         }

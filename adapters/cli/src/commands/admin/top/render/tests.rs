@@ -1,4 +1,4 @@
-use super::{ClusterSample, LockRow, Picture, blockers};
+use super::{ClusterSample, LockRow, TopView, blockers};
 use crate::connect::cluster_status::ClusterState;
 use serde_json::{Value, json};
 use tenure_core::base::time::HostTime;
@@ -35,7 +35,7 @@ fn changes_are_those_of_locks() {
             when: HostTime::from_nanos(at_s * 1_000_000_000),
         }
     };
-    let mut picture = Picture::default();
+    let mut picture = TopView::default();
     picture.take(Ok(seen(1, 100)));
     picture.take(Ok(seen(3, 100)));
     assert!(picture.lines(None, 9)[0].contains(" 0 changes/s"));
